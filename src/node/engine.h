@@ -37,7 +37,8 @@
  *
  * 1. A request succeeds only after its entry is committed and applied. One
  *    that times out may still be applied later.
- * 2. Entries are applied in index order, and none twice.
+ * 2. Entries are applied in index order, and none twice. Those that were committed
+ *    before startup come from replay.c, not from Raft's updates.
  * 3. Appends return to Raft in the order of submission, and after the sync that
  *    they require. Those after a snapshot wait until it is installed.
  * 4. A request is proposed again only if it can no longer commit: an entry of a
@@ -106,6 +107,8 @@ struct engine_hooks {
     bool (*is_removed)(void *arg, uint64_t id);
     /* Returns the store's backlog, for chorad/write_limits.h. */
     uint64_t (*unflushed_bytes)(void *arg);
+    /* Starts to flush that backlog. Must call engine_flushed afterwards, also on failure. */
+    void (*flush)(void *arg);
     /* Gives an internal request root's permissions. */
     void (*authorize)(void *arg, struct node_request *request);
     /* Before each attempt to propose the request: may replace its entry with one that
@@ -206,6 +209,13 @@ struct availability {
 struct first_barrier {
     uint64_t wal_commit; /* the commit index at startup */
     uint64_t leaderless_ticks;
+};
+
+/* replay.c */
+struct startup_replay {
+    bool active;
+    struct wal_reread *reread; /* for the entries before Raft's log */
+    atomic_bool flushing;
 };
 
 /* leadership.c */
@@ -402,6 +412,7 @@ struct engine {
     struct freshness freshness;
     struct availability availability;
     struct first_barrier first_barrier;
+    struct startup_replay replay;
     struct leadership leadership;
     struct stall stall;
     struct follower_report reports[RAFT_CONF_CHANGES_MAX];
@@ -411,6 +422,18 @@ struct engine {
     struct engine_status status;
     struct engine_metrics metrics;
 };
+
+/* ---- replay.c: the entries that were committed before startup ---- */
+
+/* A replay waits for a flush while the store's backlog is this large. */
+#define REPLAY_BACKLOG_BYTES ((uint64_t)16 << 20)
+
+/* Returns whether committed entries wait to be applied, from the WAL or from Raft. */
+bool engine_has_committed(const struct engine *engine);
+/* Returns whether a replay holds up so many newer entries that no more may be accepted. */
+bool engine_replay_is_overtaken(const struct engine *engine);
+/* Reports the end of the `flush` hook's work. Any thread. */
+void engine_flushed(struct engine *engine);
 
 /* ---- engine.c: startup and shutdown ---- */
 

@@ -275,6 +275,20 @@ static uint64_t hook_unflushed_bytes(void *arg)
     return domain_unflushed_bytes(&node->domain);
 }
 
+/* Runs on the store's flush thread. hook_store_failed reports a failure. */
+static void on_backlog_flushed(void *arg, int err)
+{
+    (void)err;
+    engine_flushed(arg);
+}
+
+static void hook_flush(void *arg)
+{
+    struct node *node = arg;
+
+    store_flush(node->domain.store, on_backlog_flushed, &node->engine);
+}
+
 static void hook_authorize(void *arg, struct node_request *request)
 {
     const struct node *node = arg;
@@ -314,6 +328,7 @@ const struct engine_hooks node_engine_hooks = {
     .runs_chorad = hook_runs_chorad,
     .is_removed = hook_is_removed,
     .unflushed_bytes = hook_unflushed_bytes,
+    .flush = hook_flush,
     .authorize = hook_authorize,
     .adapt = hook_adapt,
     .fatal = hook_fatal,

@@ -239,8 +239,9 @@ void members_check_identity(struct members *members);
 /* Called on every tick. Logs the remedy if there has been no leader for a while. */
 void members_check_quorum(struct members *members, uint64_t now_ns);
 /* At startup: finds the removals that are committed after `applied`. */
-void members_note_removals(struct members *members,
-                           const struct wal_contents *log, uint64_t applied);
+int members_note_removals(struct members *members,
+                          const struct wal_contents *log, uint64_t applied,
+                          struct errmsg *msg);
 /* Whether one of those removes the member. No messages are exchanged with it. */
 bool members_is_leaving(const struct members *members, uint64_t id);
 

@@ -26,6 +26,9 @@ struct snapshotter {
 
 /* ---- log_release.c ---- */
 
+/* Returns the limits on the entries in memory, for a startup to read no more than a running
+ * member keeps. The store need not be open. */
+struct wal_keep snapshotter_log_limits(const struct snapshotter *snapshotter);
 /* Frees old entries in memory, and starts a snapshot record if one is due.
  * Called after each pump. */
 void snapshotter_check(struct snapshotter *snapshotter);

@@ -51,6 +51,8 @@ struct rlog {
     struct raft_snapshot *snapshot;
     bool snapshot_in_progress;
 
+    bool replaying; /* see raft_set_replaying */
+
     /* Limits the bytes that are being applied at one time. */
     uint64_t max_applying_size;
     uint64_t applying_size;

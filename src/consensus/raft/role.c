@@ -126,7 +126,8 @@ void core_become_leader(struct raft *r)
 bool core_promotable(const struct raft *r)
 {
     const struct progress *pr = tracker_find(&r->trk, r->id);
-    /* While a snapshot is being installed, the state machine lacks entries that
-     * are no longer in the log. */
-    return pr != NULL && !pr->is_learner && r->log.snapshot == NULL;
+    /* While a snapshot is being installed or the caller replays, the state
+     * machine lacks entries that may no longer be in the log. */
+    return pr != NULL && !pr->is_learner && r->log.snapshot == NULL &&
+           !r->log.replaying;
 }

@@ -306,6 +306,11 @@ void raft_give_back(struct raft *r, uint64_t index)
         rlog_give_back(&r->log, index);
 }
 
+void raft_set_replaying(struct raft *r, bool replaying)
+{
+    r->log.replaying = replaying;
+}
+
 void raft_advance(struct raft *r)
 {
     CHECK(!r->config.async_storage && r->advance_due);

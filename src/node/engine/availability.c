@@ -162,7 +162,7 @@ static void count_follower_tick(struct engine *engine)
         a->leaderless_ticks = 0;
         /* Ticks spent applying committed entries do not count, because a large
          * entry delays every member alike. */
-        a->unconfirmed_ticks += !raft_has_committed(engine->raft);
+        a->unconfirmed_ticks += !engine_has_committed(engine);
         if (a->unconfirmed_ticks >= timeout)
             engine_ask_leader(engine);
     }

@@ -27,8 +27,9 @@ static void engine_turn(void *arg)
     struct engine *engine = arg;
     enum loop_timer_part before = loop_timer_part(TURN_LOG);
     /* Take no new requests while a committed batch is still being applied in
-     * slices. Otherwise the apply backlog would keep growing. */
-    bool behind = engine->raft != NULL && raft_has_committed(engine->raft);
+     * slices. Otherwise the apply backlog would keep growing. A replay wakes the
+     * loop by itself, because it may have to wait for a flush. */
+    bool behind = engine_has_committed(engine);
     bool more;
 
     engine_take_appended(engine);
@@ -41,7 +42,7 @@ static void engine_turn(void *arg)
     loop_timer_part(TURN_TASKS);
     more = engine_run_tasks(engine, TASKS_NS);
     loop_timer_part(before);
-    if (behind || more)
+    if ((behind && !engine->replay.active) || more)
         wake_again(&engine->wake);
 }
 
@@ -104,27 +105,30 @@ int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
 {
     struct raft_config config;
     struct raft_snapshot *snapshot = NULL;
+    uint64_t base = contents->snapshot.index + contents->skipped;
     struct raft_init init = {
         .hard_state = contents->hard_state,
-        .base_index = contents->snapshot.index,
-        .base_term = contents->snapshot.term,
+        .base_index = base,
+        .base_term = wal_contents_term(contents, base),
         .conf_state = &engine->conf,
         .entries = contents->entries,
         .entry_count = contents->entry_count,
-        .applied = applied,
     };
     int err;
 
+    if (applied < contents->snapshot.index)
+        return err_set(msg, ERR_CORRUPT,
+                       "the store ends before the WAL begins");
     /* The WAL's commit index can lag, but every applied entry was committed. */
     if (init.hard_state.commit < applied)
         init.hard_state.commit = applied;
     engine->first_barrier.wal_commit = init.hard_state.commit;
+    /* The entries up to here are applied by replay.c, not through Raft. */
+    init.applied = init.hard_state.commit;
     /* Raft's snapshot has no data. A follower that needs it is sent an image of
      * the current store. */
-    if (contents->snapshot.index > 0)
-        snapshot =
-            raft_snapshot_new(contents->snapshot.index, contents->snapshot.term,
-                              &engine->conf, NULL);
+    if (base > 0)
+        snapshot = raft_snapshot_new(base, init.base_term, &engine->conf, NULL);
     init.snapshot = snapshot;
     set_raft_config(engine, &config);
     err = raft_new(&engine->raft, &config, &init, msg);
@@ -133,6 +137,8 @@ int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
     engine->applied = applied;
     engine->applied_term = applied_term;
     engine->term = contents->hard_state.term;
+    if (err == 0)
+        engine_begin_replay(engine, contents);
     return err;
 }
 
@@ -258,6 +264,7 @@ void engine_shut(struct engine *engine)
         wal_writer_stop(engine->writer);
     engine->writer = NULL;
     engine_take_appended(engine);
+    engine_end_replay(engine);
     if (engine->raft != NULL)
         raft_free(engine->raft);
     engine->raft = NULL;

@@ -2,6 +2,7 @@
 #ifndef CHORAD_NODE_ENGINE_INTERNAL_H
 #define CHORAD_NODE_ENGINE_INTERNAL_H
 
+#include "chorad/base/units.h"
 #include "node/engine.h"
 
 /* A follower with a slow disk stays current only while this many appends cover two of its
@@ -44,6 +45,24 @@ bool engine_run_tasks(struct engine *engine, uint64_t for_ns);
 
 /* Processes the appends that the WAL writer has finished. */
 void engine_take_appended(struct engine *engine);
+
+/* The time limit for applying entries in one step. Heartbeats, votes and other clients
+ * wait meanwhile. */
+#define APPLY_NS NS_PER_MS
+/* Applies the entry after `applied`, or a slice of it (`applying`). Returns false if
+ * `applied` has not advanced. */
+bool engine_apply_next(struct engine *engine, const struct raft_entry *entry,
+                       uint64_t now_ns);
+
+/* ---- replay.c ---- */
+
+/* Call it when Raft has been opened. */
+void engine_begin_replay(struct engine *engine,
+                         const struct wal_contents *contents);
+/* Applies entries of the replay for a short time. Returns true if it made progress. */
+bool engine_continue_replay(struct engine *engine);
+/* Ends the replay, if there is one. Call it also when a snapshot takes its place. */
+void engine_end_replay(struct engine *engine);
 
 /* ---- sync_gate.c ---- */
 

@@ -306,7 +306,7 @@ static uint64_t apply_behind(const struct engine *engine)
     struct raft_status status;
 
     /* Entries that only wait for the next apply slice do not indicate overload. */
-    if (raft_has_committed(engine->raft))
+    if (engine_has_committed(engine))
         return 0;
     raft_status(engine->raft, &status);
     return status.commit > engine->applied ? status.commit - engine->applied
@@ -491,7 +491,7 @@ static void expire_queued(struct engine *engine, uint64_t now_ns)
 {
     struct proposals *proposals = &engine->proposals;
 
-    if (!raft_has_committed(engine->raft))
+    if (!engine_has_committed(engine))
         return;
     drain_queue(proposals);
     while (proposals->taken != NULL &&

@@ -124,8 +124,10 @@ static void submit_append(struct engine *engine, struct raft_append *asked)
     append->wal.must_sync = asked->must_sync || asked->snapshot != NULL;
     /* Until the snapshot is installed, nothing may be written to the current
      * store, because the installation replaces that store. */
-    if (asked->snapshot != NULL)
+    if (asked->snapshot != NULL) {
         engine->replacing = true;
+        engine_end_replay(engine);
+    }
     append->wal.done = append_written;
     append->number = ++engine->appends.submitted;
     engine->appends.last = append;
@@ -263,9 +265,21 @@ void engine_jump(struct engine *engine, const struct raft_snapshot *snapshot,
 
 /* ---- committed entries ---- */
 
-/* The time limit for applying one update. Heartbeats, votes and other clients
- * wait meanwhile. */
-#define APPLY_NS NS_PER_MS
+bool engine_apply_next(struct engine *engine, const struct raft_entry *entry,
+                       uint64_t now_ns)
+{
+    CHECK(entry->index == engine->applied + 1); /* invariant 2 */
+    engine->applying = !engine->hooks->apply(engine->arg, entry, now_ns);
+    check_may_change(engine);
+    /* The entry may have failed, and no read barrier may then pass it. */
+    if (engine->applying || engine->halted || engine->failed)
+        return false;
+    engine->applied = entry->index;
+    if (entry->term > engine->applied_term)
+        engine_lose_before(engine, entry->term);
+    engine->applied_term = entry->term;
+    return true;
+}
 
 /* Applies committed entries until the time limit. Returns the index of the last
  * entry that was applied completely, unless the engine has failed or halted. */
@@ -289,21 +303,11 @@ static uint64_t apply_committed(struct engine *engine,
         /* A snapshot's image may include entries after the index in its message. */
         if (entry->index <= engine->applied)
             continue;
-        CHECK(entry->index == engine->applied + 1); /* invariant 2 */
         CHECK(entry->index <= synced ||
               entry->type == RAFT_ENTRY_NORMAL); /* invariant 8 */
-        engine->applying = !engine->hooks->apply(engine->arg, entry, now_ns);
-        check_may_change(engine);
-        /* Raft hands the entry out again with its next update. */
-        if (engine->applying)
+        /* Raft hands a half-applied entry out again with its next update. */
+        if (!engine_apply_next(engine, entry, now_ns))
             return entry->index - 1;
-        /* The entry may have failed, and no read barrier may then pass it. */
-        if (engine->halted || engine->failed)
-            break;
-        engine->applied = entry->index;
-        if (entry->term > engine->applied_term)
-            engine_lose_before(engine, entry->term);
-        engine->applied_term = entry->term;
         /* A leader's term begins with an empty entry. */
         if (entry->len == 0 && engine->role == RAFT_LEADER &&
             entry->term == engine->term)
@@ -460,6 +464,8 @@ void engine_pump(struct engine *engine)
         if (update.has_soft_state)
             engine_follow_leader(engine);
     }
+    /* This follows the updates, because one with a snapshot ends the replay. */
+    more |= engine_continue_replay(engine);
     publish_status(engine);
     loop_timer_part(TURN_READS);
     engine_release_barriers(engine);

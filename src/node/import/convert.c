@@ -140,7 +140,7 @@ static uint64_t term_of(const struct wal_contents *log, uint64_t index)
 {
     if (index <= log->snapshot.index)
         return log->snapshot.term;
-    return log->entries[index - log->snapshot.index - 1].term;
+    return wal_contents_term(log, index);
 }
 
 static int finish_conversion(struct conversion *c, const char *dir,

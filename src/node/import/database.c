@@ -118,8 +118,7 @@ static int check_end(const struct database *db,
                      const struct import_config *config,
                      const struct wal_contents *log, struct errmsg *msg)
 {
-    /* Entries have no gaps, so their count gives the last index. */
-    uint64_t last = log->snapshot.index + log->entry_count;
+    uint64_t last = wal_contents_last(log);
 
     if (db->info.index >= log->snapshot.index && db->info.index <= last)
         return 0;

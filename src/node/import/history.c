@@ -90,18 +90,30 @@ static int read_snap_file(const char *dir, const struct snap_name *name,
     return err;
 }
 
+struct history_replay {
+    struct membership *membership;
+    uint64_t last;
+};
+
+static int replay_change(void *arg, const struct raft_entry *entry,
+                         struct errmsg *msg)
+{
+    const struct history_replay *replay = arg;
+
+    if (entry->index <= replay->last &&
+        membership_apply(replay->membership, entry) < 0)
+        return err_set(msg, ERR_CORRUPT, "failed to decode WAL entry %" PRIu64,
+                       entry->index);
+    return 0;
+}
+
 static int replay_changes(const struct wal_contents *log, uint64_t index,
                           struct membership *m, struct errmsg *msg)
 {
-    for (size_t i = 0; i < log->entry_count; i++) {
-        if (log->entries[i].index > index)
-            break;
-        if (membership_apply(m, &log->entries[i]) < 0)
-            return err_set(msg, ERR_CORRUPT,
-                           "failed to decode WAL entry %" PRIu64,
-                           log->entries[i].index);
-    }
-    return 0;
+    struct history_replay replay = {m, index};
+    struct wal_visit visit = {.entry = replay_change, .arg = &replay};
+
+    return wal_contents_visit(log, &visit, msg);
 }
 
 /* Applies the WAL's entries that follow the .snap file. The file counts only if
@@ -112,7 +124,8 @@ static int apply_from(const struct import_config *config,
                       const struct wal_contents *log, uint64_t index,
                       struct membership *m, struct errmsg *msg)
 {
-    struct wal_options options = {.snapshot_limit = name->index};
+    struct wal_options options = {.snapshot_limit = name->index,
+                                  .tail_only = true};
     struct wal_contents longer;
     int err;
 

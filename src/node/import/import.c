@@ -59,7 +59,10 @@ static int read_log(struct import *t, struct errmsg *msg)
     /* A killed process may have left WAL records unsynced. Sync them, so that a
      * power failure cannot remove a record that the import relies on. */
     err = wal_sync_stopped(t->config->wal_dir, msg);
-    return err < 0 ? err : wal_read(t->config->wal_dir, NULL, &t->log, msg);
+    return err < 0 ? err
+                   : wal_read(t->config->wal_dir,
+                              &(struct wal_options){.tail_only = true}, &t->log,
+                              msg);
 }
 
 /* ---- importing ---- */

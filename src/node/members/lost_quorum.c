@@ -34,28 +34,45 @@ void members_check_quorum(struct members *members, uint64_t now_ns)
                 "`chorad recover` (see `chorad recover --help`)"));
 }
 
+struct removal_search {
+    struct members *members;
+    uint64_t commit;
+};
+
+static int note_removal(void *arg, const struct raft_entry *entry,
+                        struct errmsg *msg)
+{
+    const struct removal_search *search = arg;
+    struct members *members = search->members;
+    struct raft_conf_change cc;
+
+    (void)msg;
+    if (entry->index <= search->commit &&
+        raft_conf_change_decode(&cc, entry->type, entry->data, entry->len) ==
+            0 &&
+        cc.change_count == 1 && cc.changes[0].type == RAFT_CONF_REMOVE_NODE &&
+        cc.changes[0].node_id != members->domain->member_id) {
+        raft_ids_add(&members->leaving_ids, cc.changes[0].node_id);
+        members->leaving_index = entry->index;
+    }
+    return 0;
+}
+
 /* A recovery appends removals to the WAL, and applying a long WAL takes many
  * event-loop iterations. The removed members are therefore shut out from
  * startup on. Otherwise one with the old history could overwrite this member's
  * log, or report this member as removed. */
-void members_note_removals(struct members *members,
-                           const struct wal_contents *log, uint64_t applied)
+int members_note_removals(struct members *members,
+                          const struct wal_contents *log, uint64_t applied,
+                          struct errmsg *msg)
 {
-    for (size_t i = 0; i < log->entry_count; i++) {
-        const struct raft_entry *entry = &log->entries[i];
-        struct raft_conf_change cc;
+    struct removal_search search = {members, log->hard_state.commit};
+    struct wal_visit visit = {.after = applied,
+                              .only_changes = true,
+                              .entry = note_removal,
+                              .arg = &search};
 
-        if (entry->index > applied && entry->index <= log->hard_state.commit &&
-            entry->type != RAFT_ENTRY_NORMAL &&
-            raft_conf_change_decode(&cc, entry->type, entry->data,
-                                    entry->len) == 0 &&
-            cc.change_count == 1 &&
-            cc.changes[0].type == RAFT_CONF_REMOVE_NODE &&
-            cc.changes[0].node_id != members->domain->member_id) {
-            raft_ids_add(&members->leaving_ids, cc.changes[0].node_id);
-            members->leaving_index = entry->index;
-        }
-    }
+    return wal_contents_visit(log, &visit, msg);
 }
 
 /* Once the removals are applied, cluster_is_removed reports these members. */

@@ -194,7 +194,7 @@ void members_check_own_url(struct members *members)
         if (self != NULL &&
             members->engine->applied == raft_last_index(members->engine->raft))
             confirm_original(members, members->identity.forced);
-        else if (!raft_has_committed(members->engine->raft))
+        else if (!engine_has_committed(members->engine))
             end_own_url_wait(members);
         return;
     }

@@ -24,7 +24,8 @@ static bool must_drop(const struct peer_api *api,
     if (message->type != RAFT_MSG_APP || message->entry_count == 0)
         return false;
     load.unflushed_bytes = domain_unflushed_bytes(api->domain);
-    load.exceeds_unapplied_bytes = apply_lags(api->engine);
+    load.exceeds_unapplied_bytes =
+        apply_lags(api->engine) || engine_replay_is_overtaken(api->engine);
     return write_decide(WRITE_APPEND, load) == WRITE_REFUSE;
 }
 

@@ -97,7 +97,8 @@ static int check_wal_reaches_store(const struct repair_target *target,
 int repair_target_open(struct repair_target *target, struct errmsg *msg)
 {
     const struct node_config *config = target->config;
-    struct wal_options options = {.unsafe_no_fsync = config->unsafe_no_fsync};
+    struct wal_options options = {.unsafe_no_fsync = config->unsafe_no_fsync,
+                                  .tail_only = true};
     struct data_path wal_dir = data_wal_path(config->data_dir, config->wal_dir);
     /* The WAL's lock keeps other processes out of the data directory. */
     int err = wal_open(&target->wal, wal_dir.text, &options, &target->log, msg);
@@ -177,8 +178,8 @@ static bool wal_has_entry(const struct wal_contents *log, uint64_t index,
 
     if (index <= start)
         return index == start;
-    return index - start <= log->entry_count &&
-           log->entries[index - start - 1].term == term;
+    return index <= wal_contents_last(log) &&
+           wal_contents_term(log, index) == term;
 }
 
 static int record_replacement(struct replacement *r, uint64_t source_term,

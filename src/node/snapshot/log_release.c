@@ -203,6 +203,21 @@ static bool is_alone(const struct raft_conf_state *conf)
            1;
 }
 
+struct wal_keep snapshotter_log_limits(const struct snapshotter *snapshotter)
+{
+    const struct cluster *cluster = snapshotter->domain->cluster;
+    uint64_t entries = snapshotter->config->catchup_entries;
+    size_t members = 0;
+
+    if (cluster != NULL)
+        (void)cluster_members(cluster, &members);
+    return (struct wal_keep){
+        .entries = entries < UINT64_MAX - COMPACT_STEP ? entries + COMPACT_STEP
+                                                       : entries,
+        .bytes = members > 1 ? CLUSTER_BYTES : ALONE_BYTES,
+    };
+}
+
 /* Returns the first entry to keep under the byte limits. */
 static uint64_t first_by_bytes(const struct snapshotter *snapshotter)
 {

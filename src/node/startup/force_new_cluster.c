@@ -7,36 +7,44 @@
 #include <stdlib.h>
 #include <string.h>
 
+static int change_conf(void *arg, const struct raft_entry *entry,
+                       struct errmsg *msg)
+{
+    struct raft_conf_state *conf = arg;
+    struct raft_conf_change cc;
+    uint64_t id;
+
+    if (raft_conf_change_decode(&cc, entry->type, entry->data, entry->len) < 0)
+        return err_set(msg, ERR_CORRUPT,
+                       "the WAL contains a damaged configuration change; "
+                       "restore a snapshot instead");
+    if (cc.change_count != 1 || cc.changes[0].type == RAFT_CONF_UPDATE_NODE)
+        return 0;
+    id = cc.changes[0].node_id;
+    raft_ids_remove(&conf->voters, id);
+    raft_ids_remove(&conf->learners, id);
+    if (cc.changes[0].type == RAFT_CONF_ADD_NODE)
+        raft_ids_add(&conf->voters, id);
+    else if (cc.changes[0].type == RAFT_CONF_ADD_LEARNER)
+        raft_ids_add(&conf->learners, id);
+    return 0;
+}
+
 /* Computes the voters and learners as they are after the last WAL entry. */
 static int conf_at_end(const struct startup *startup,
                        const struct wal_contents *log, uint64_t applied,
-                       struct raft_conf_state *conf)
+                       struct raft_conf_state *conf, struct errmsg *msg)
 {
+    struct wal_visit visit = {.after = applied,
+                              .only_changes = true,
+                              .entry = change_conf,
+                              .arg = conf};
+
     for (size_t i = 0; i < startup->engine->conf.voters.count; i++)
         raft_ids_add(&conf->voters, startup->engine->conf.voters.ids[i]);
     for (size_t i = 0; i < startup->engine->conf.learners.count; i++)
         raft_ids_add(&conf->learners, startup->engine->conf.learners.ids[i]);
-    for (size_t i = 0; i < log->entry_count; i++) {
-        const struct raft_entry *entry = &log->entries[i];
-        struct raft_conf_change cc;
-        uint64_t id;
-
-        if (entry->index <= applied || entry->type == RAFT_ENTRY_NORMAL)
-            continue;
-        if (raft_conf_change_decode(&cc, entry->type, entry->data, entry->len) <
-            0)
-            return ERR_CORRUPT;
-        if (cc.change_count != 1 || cc.changes[0].type == RAFT_CONF_UPDATE_NODE)
-            continue;
-        id = cc.changes[0].node_id;
-        raft_ids_remove(&conf->voters, id);
-        raft_ids_remove(&conf->learners, id);
-        if (cc.changes[0].type == RAFT_CONF_ADD_NODE)
-            raft_ids_add(&conf->voters, id);
-        else if (cc.changes[0].type == RAFT_CONF_ADD_LEARNER)
-            raft_ids_add(&conf->learners, id);
-    }
-    return 0;
+    return wal_contents_visit(log, &visit, msg);
 }
 
 static bool removes_self(const struct startup *startup,
@@ -163,13 +171,9 @@ static int remove_others(struct startup *startup, struct wal_contents *log,
         log->hard_state.term = log->entries[kept - 1].term;
         log->hard_state.vote = 0;
     }
-    err = conf_at_end(startup, log, applied, &conf);
+    err = conf_at_end(startup, log, applied, &conf, msg);
     if (err == 0)
         append_changes(startup, &conf, log);
-    else
-        (void)err_set(msg, err,
-                      "the WAL contains a damaged configuration change; "
-                      "restore a snapshot instead");
     raft_conf_state_close(&conf);
     if (err == 0)
         err = save_forced(startup, log, kept, msg);

@@ -113,7 +113,8 @@ static int read_restored_cluster(const char *wal_dir, uint64_t *id,
                                  struct errmsg *msg)
 {
     struct wal_contents log = {0};
-    int err = wal_read(wal_dir, NULL, &log, msg);
+    int err =
+        wal_read(wal_dir, &(struct wal_options){.tail_only = true}, &log, msg);
 
     *id = 0;
     if (err < 0)
@@ -272,8 +273,11 @@ static int check_log_fits(struct boot *boot, struct errmsg *msg)
 static int inspect_wal(struct boot *boot, struct errmsg *msg)
 {
     struct startup *startup = boot->startup;
-    struct wal_options options = {.unsafe_no_fsync =
-                                      startup->config->unsafe_no_fsync};
+    struct wal_options options = {
+        .unsafe_no_fsync = startup->config->unsafe_no_fsync,
+        .tail_only = true,
+        .keep = snapshotter_log_limits(startup->snapshotter),
+    };
     bool exists;
     int err = wal_exists(startup->wal_dir, &exists, msg);
 

@@ -144,17 +144,18 @@ static void log_member_start(const struct boot *boot)
     const struct domain *domain = boot->startup->domain;
     const struct identity *identity = &boot->startup->members->identity;
 
-    log_info(boot->start->self == 0 ? "restarting local member"
-             : boot->start->join    ? "joining a cluster as a new member"
-                                    : "starting local member",
-             LOG_HEX("local-member-id", domain->member_id),
-             LOG_HEX("cluster-id", domain->cluster_id),
-             LOG_HEX("history-id", identity->history),
-             LOG_HEX("directory-id",
-                     identity_directory(identity, domain->member_id)),
-             LOG_U64("applied-index", boot->startup->engine->applied),
-             LOG_U64("entries-in-log", boot->log.entry_count),
-             LOG_I64("revision", mvcc_revision(domain->mvcc)));
+    log_info(
+        boot->start->self == 0 ? "restarting local member"
+        : boot->start->join    ? "joining a cluster as a new member"
+                               : "starting local member",
+        LOG_HEX("local-member-id", domain->member_id),
+        LOG_HEX("cluster-id", domain->cluster_id),
+        LOG_HEX("history-id", identity->history),
+        LOG_HEX("directory-id",
+                identity_directory(identity, domain->member_id)),
+        LOG_U64("applied-index", boot->startup->engine->applied),
+        LOG_U64("entries-in-log", boot->log.skipped + boot->log.entry_count),
+        LOG_I64("revision", mvcc_revision(domain->mvcc)));
     if (identity->wal_unchecked)
         log_warn("cannot check that the WAL is complete, because the store was "
                  "lost or did not open; this member does not vote until a "
@@ -191,7 +192,7 @@ static void note_parent(struct identity *identity,
     if (identity->history == 0)
         return;
     identity->parent = identity->history;
-    identity->parent_index = log->snapshot.index + log->entry_count;
+    identity->parent_index = wal_contents_last(log);
 }
 
 int boot_open_raft(struct boot *boot, enum startup_action action,
@@ -217,9 +218,11 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
         err = startup_end_forcing(startup, &boot->log, action, msg);
     if (err == 0 && action == ACTION_RECOVER)
         err = startup_recover(startup, &boot->log, boot->applied, msg);
+    if (err == 0)
+        err = members_note_removals(startup->members, &boot->log, boot->applied,
+                                    msg);
     if (err < 0)
         return err;
-    members_note_removals(startup->members, &boot->log, boot->applied);
     startup->snapshotter->index = boot->log.snapshot.index;
     err = engine_open_raft(startup->engine, &boot->log, boot->applied,
                            boot->applied_term, msg);

@@ -21,26 +21,41 @@
 
 #include <stdlib.h>
 
+static int plan_is_outdated(struct errmsg *msg)
+{
+    return err_set(msg, ERR_INVALID,
+                   "the WAL has changed since the plan was applied");
+}
+
+static int refuse_request(void *arg, const struct raft_entry *entry,
+                          struct errmsg *msg)
+{
+    (void)arg;
+    return entry->type == RAFT_ENTRY_NORMAL ? plan_is_outdated(msg) : 0;
+}
+
 /* An interrupted attempt has appended only membership changes and, once the member was
  * alone, a snapshot record. Anything else means that the member has run since, under a
  * release that ignores the plan. */
-static bool plan_fits_log(const struct recovery_plan *plan,
-                          const struct wal_contents *log,
-                          const struct raft_conf_state *conf)
+static int check_plan_fits_log(const struct recovery_plan *plan,
+                               const struct wal_contents *log,
+                               const struct raft_conf_state *conf,
+                               struct errmsg *msg)
 {
     const struct recovery_report *chosen = &plan->reports[plan->chosen];
-    uint64_t first = log->snapshot.index;
+    struct wal_visit visit = {.after = chosen->last_index,
+                              .entry = refuse_request};
 
     if (chosen->member_id != log->metadata.node_id ||
-        chosen->cluster_id != log->metadata.cluster_id)
-        return false;
-    if (chosen->last_index < first)
-        return plan->new_revision != 0 && log->entry_count == 0 &&
-               conf->voters.count + conf->learners.count == 1;
-    for (size_t i = chosen->last_index - first; i < log->entry_count; i++)
-        if (log->entries[i].type == RAFT_ENTRY_NORMAL)
-            return false;
-    return chosen->last_index - first <= log->entry_count;
+        chosen->cluster_id != log->metadata.cluster_id ||
+        chosen->last_index > wal_contents_last(log))
+        return plan_is_outdated(msg);
+    if (chosen->last_index >= log->snapshot.index)
+        return wal_contents_visit(log, &visit, msg);
+    return plan->new_revision != 0 && log->entry_count == 0 &&
+                   conf->voters.count + conf->learners.count == 1
+               ? 0
+               : plan_is_outdated(msg);
 }
 
 static struct data_path pending_path(const struct startup *startup)
@@ -82,7 +97,7 @@ static bool plan_has_begun(const struct recovery_plan *plan,
         return true;
     chosen = &plan->reports[plan->chosen];
     return chosen->member_id == log->metadata.node_id &&
-           log->snapshot.index + log->entry_count > chosen->last_index;
+           wal_contents_last(log) > chosen->last_index;
 }
 
 int boot_refuse_recovery(const struct boot *boot, const char *reason,
@@ -115,9 +130,8 @@ int startup_recover(struct startup *startup, struct wal_contents *log,
 
     log_warn("carrying out the plan of `chorad recover apply`",
              LOG_STR("path", path.text));
-    if (err == 0 && !plan_fits_log(plan, log, &startup->engine->conf))
-        err = err_set(msg, ERR_INVALID,
-                      "the WAL has changed since the plan was applied");
+    if (err == 0)
+        err = check_plan_fits_log(plan, log, &startup->engine->conf, msg);
     if (err < 0)
         err_wrap(msg, err,
                  "cannot carry out the recovery; delete %s, and run `chorad "

@@ -43,22 +43,23 @@ static int apply_change_without_raft(const struct startup *startup,
     return 0;
 }
 
-static int apply_without_raft(const struct startup *startup,
-                              const struct raft_entry *entry)
+static int apply_without_raft(void *arg, const struct raft_entry *entry,
+                              struct errmsg *msg)
 {
+    const struct startup *startup = arg;
     const struct domain *domain = startup->domain;
     struct apply_job job = {.entry = entry, .now_ns = clock_mono_ns()};
     struct apply_result result = {0};
     int err = entry->type == RAFT_ENTRY_NORMAL
                   ? apply_entry(domain->apply, &job, &result)
                   : apply_change_without_raft(startup, entry);
-    struct write_load load = {.unflushed_bytes =
-                                  domain_unflushed_bytes(domain)};
 
     buf_close(&result.body);
-    if (err == 0 && write_decide(WRITE_PROPOSAL, load) == WRITE_WAIT)
+    if (err == 0 && domain_unflushed_bytes(domain) >= REPLAY_BACKLOG_BYTES)
         err = store_flush_wait(domain->store);
-    return err;
+    return err < 0 ? err_set(msg, err, "failed to apply entry %" PRIu64 ": %s",
+                             entry->index, err_text(err))
+                   : 0;
 }
 
 static int flush_recovered_store(const struct domain *domain,
@@ -71,19 +72,17 @@ static int flush_recovered_store(const struct domain *domain,
                    : 0;
 }
 
-static int apply_whole_log(const struct startup *startup,
+static int apply_whole_log(struct startup *startup,
                            const struct wal_contents *log, uint64_t applied,
                            struct errmsg *msg)
 {
-    domain_start(startup->domain);
-    for (size_t i = applied - log->snapshot.index; i < log->entry_count; i++) {
-        int err = apply_without_raft(startup, &log->entries[i]);
+    struct wal_visit visit = {
+        .after = applied, .entry = apply_without_raft, .arg = startup};
+    int err;
 
-        if (err < 0)
-            return err_set(msg, err, "failed to apply entry %" PRIu64 ": %s",
-                           log->entries[i].index, err_text(err));
-    }
-    return flush_recovered_store(startup->domain, msg);
+    domain_start(startup->domain);
+    err = wal_contents_visit(log, &visit, msg);
+    return err < 0 ? err : flush_recovered_store(startup->domain, msg);
 }
 
 static int record_snapshot_at(struct startup *startup, struct wal_position last,
@@ -107,13 +106,11 @@ int startup_bump_revision(struct startup *startup,
                           int64_t revision, struct errmsg *msg)
 {
     struct domain *domain = startup->domain;
-    size_t n = log->entry_count;
-    struct wal_position last = {log->snapshot.index + n,
-                                n > 0 ? log->entries[n - 1].term
-                                      : log->snapshot.term};
+    uint64_t index = wal_contents_last(log);
+    struct wal_position last = {index, wal_contents_term(log, index)};
     int err = apply_whole_log(startup, log, applied, msg);
 
-    if (err == 0 && n > 0)
+    if (err == 0 && log->entry_count > 0)
         err = record_snapshot_at(startup, last, msg);
     if (err < 0 || mvcc_revision(domain->mvcc) >= revision)
         return err;

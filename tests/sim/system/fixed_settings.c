@@ -8,8 +8,11 @@
 #include "chorad/wal.h"
 #include "faults/volume.h"
 #include "member.h"
+#include "node/internal.h"
 
 #include <string.h>
+
+static const struct life *in_replay;
 
 SIM_WRAP(int, raft_new, struct raft **out, const struct raft_config *config,
          const struct raft_init *init, struct errmsg *msg)
@@ -42,7 +45,29 @@ SIM_WRAP(int, wal_open, struct wal **out, const char *dir,
         options != NULL ? *options : (struct wal_options){0};
 
     small.segment_bytes = member_settings.segment_bytes;
+    if (member_settings.catchup_entries <= 5 && small.keep.bytes > 512)
+        small.keep.bytes = 512;
     return __real_wal_open(out, dir, &small, contents, msg);
+}
+
+/* Makes a replay wait for a flush after a few entries. */
+SIM_WRAP(bool, engine_continue_replay, struct engine *engine)
+{
+    bool progressed;
+
+    in_replay = member_settings.catchup_entries <= 5 ? sim.life : NULL;
+    progressed = __real_engine_continue_replay(engine);
+    in_replay = NULL;
+    return progressed;
+}
+
+SIM_WRAP(uint64_t, domain_unflushed_bytes, const struct domain *domain)
+{
+    uint64_t bytes = __real_domain_unflushed_bytes(domain);
+
+    return in_replay != NULL && in_replay == sim.life
+               ? bytes * (REPLAY_BACKLOG_BYTES / 1024)
+               : bytes;
 }
 
 SIM_WRAP(int, store_open, const struct store_config *config, struct store **out,
