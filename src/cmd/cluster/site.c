@@ -3,6 +3,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
+#include "chorad/base/file_lock.h"
 #include "chorad/base/quote.h"
 #include "chorad/data_dir.h"
 
@@ -11,7 +12,6 @@
 #include <libgen.h>
 #include <pwd.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -145,14 +145,12 @@ int site_create(const struct site *site, struct errmsg *msg)
 
 int site_lock(struct site *site, struct errmsg *msg)
 {
-    site->lock_fd = open(site->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (site->lock_fd < 0)
-        return err_errno(msg, errno, "open %s", site->dir);
-    if (flock(site->lock_fd, LOCK_EX | LOCK_NB) != 0)
-        return err_set(msg, ERR_BUSY,
-                       "another command is setting up %s; wait for it",
-                       site->dir);
-    return 0;
+    int err = file_lock(site->dir, O_DIRECTORY, &site->lock_fd, msg);
+
+    if (err != ERR_BUSY)
+        return err;
+    return err_set(msg, err, "another command is setting up %s; wait for it",
+                   site->dir);
 }
 
 int site_enter(const struct site *site, struct errmsg *msg)

@@ -2,14 +2,13 @@
  * leader. */
 #include "internal.h"
 
+#include "chorad/base/file_lock.h"
 #include <dirent.h>
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -49,16 +48,12 @@ bool import_db_received(const struct import_config *config)
  * neither etcd nor another chorad process can then use this file. */
 static int lock_database(struct database *db, struct errmsg *msg)
 {
-    db->fd = open(db->path, O_RDONLY | O_CLOEXEC);
-    if (db->fd < 0)
-        return err_errno(msg, errno, "%s", db->path);
-    if (flock(db->fd, LOCK_EX | LOCK_NB) != 0)
-        return errno == EWOULDBLOCK
-                   ? err_set(msg, ERR_BUSY,
-                             "%s: locked by another process; stop etcd first",
-                             db->path)
-                   : err_errno(msg, errno, "%s", db->path);
-    return 0;
+    int err = file_lock(db->path, 0, &db->fd, msg);
+
+    if (err != ERR_BUSY)
+        return err;
+    return err_set(msg, err, "%s: locked by another process; stop etcd first",
+                   db->path);
 }
 
 /* Takes the lock first, because a database that etcd is still writing may be

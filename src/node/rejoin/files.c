@@ -128,6 +128,7 @@ static int clear_member_dir(const struct node_config *config, bool keep,
                             struct errmsg *msg)
 {
     struct data_path kv = data_path(config->data_dir, DATA_STORE);
+    struct data_path moved = data_path(config->data_dir, DATA_STORE ".lock");
     int lock = -1;
     int err = file_exists(kv.text) ? store_lock(kv.text, &lock, msg) : 0;
 
@@ -136,12 +137,17 @@ static int clear_member_dir(const struct node_config *config, bool keep,
     if (err == 0 && !keep)
         err = file_remove_durably(data_path(config->data_dir, DATA_SNAP).text,
                                   msg);
+    /* NFS keeps an open file that is removed under a hidden name, and its directory then
+     * cannot be removed. The lock file is therefore moved out first. */
+    if (err == 0 && !keep && lock >= 0 &&
+        rename(data_path(kv.text, "lock").text, moved.text) != 0)
+        err = err_errno(msg, errno, "rename to %s", moved.text);
     if (err == 0)
         err = keep ? move_entry(config->data_dir, DATA_MEMBER, msg)
                    : file_remove_durably(kv.text, msg);
     if (lock >= 0)
         (void)close(lock);
-    return err;
+    return err < 0 ? err : file_remove_tree(moved.text, msg);
 }
 
 /* A crash can leave a separate WAL incomplete, because its files are moved one

@@ -5,6 +5,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
+#include "chorad/base/file_lock.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,7 +13,6 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -42,13 +42,13 @@ static int lock_invitations(struct invitations *all, const char *dir,
     err = file_make_dirs(all->dir, msg);
     if (err < 0)
         return err;
-    all->lock_fd = open(all->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    for (int i = 0; all->lock_fd >= 0 && i < LOCK_ATTEMPTS; i++) {
-        if (flock(all->lock_fd, LOCK_EX | LOCK_NB) == 0)
-            return 0;
+    for (int i = 0; i < LOCK_ATTEMPTS; i++) {
+        err = file_lock(all->dir, O_DIRECTORY, &all->lock_fd, msg);
+        if (err != ERR_BUSY)
+            break;
         (void)nanosleep(&(struct timespec){.tv_nsec = LOCK_PAUSE_NS}, NULL);
     }
-    return err_errno(msg, errno, "lock %s", all->dir);
+    return err;
 }
 
 static void unlock_invitations(struct invitations *all)

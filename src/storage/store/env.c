@@ -210,7 +210,10 @@ static int allocate_lock_file(const char *path, struct errmsg *msg)
     char *lock = mem_printf("%s" STORE_LOCK_SUFFIX, path);
     int fd = open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     int errnum = fd < 0 ? errno : posix_fallocate(fd, 0, LOCK_FILE_BYTES);
-    int err = errnum == 0 ? 0 : err_errno(msg, errnum, "allocate %s", lock);
+    /* Only glibc emulates the call for a file system that lacks it, such as NFS 3. */
+    int err = errnum == 0 || errnum == EOPNOTSUPP
+                  ? 0
+                  : err_errno(msg, errnum, "allocate %s", lock);
 
     if (fd >= 0)
         (void)close(fd);

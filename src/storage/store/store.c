@@ -5,13 +5,13 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
+#include "chorad/base/file_lock.h"
 #include "chorad/base/units.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -26,20 +26,13 @@
 int store_lock(const char *dir, int *fd, struct errmsg *msg)
 {
     char *path = mem_printf("%s/lock", dir);
-    int err = 0;
+    int err = file_lock(path, O_CREAT, fd, msg);
 
-    *fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (*fd < 0) {
-        err = err_errno(msg, errno, "%s", path);
-    } else if (flock(*fd, LOCK_EX | LOCK_NB) != 0) {
-        err = errno == EWOULDBLOCK
-                  ? err_set(msg, ERR_BUSY,
-                            "%s: locked by another process; stop that process"
-                            " or use another data directory",
-                            path)
-                  : err_errno(msg, errno, "%s", path);
-        close(*fd);
-    }
+    if (err == ERR_BUSY)
+        (void)err_set(msg, err,
+                      "%s: locked by another process; stop that process or "
+                      "use another data directory",
+                      path);
     free(path);
     return err;
 }
