@@ -81,12 +81,13 @@ chorad_module(domain apply feed)
 # The formats and rules that both a member and the commands use to protect a cluster.
 chorad_group(ops)
 chorad_module(data_dir base)
+chorad_module(quota_fit base)
 chorad_module(identity data_dir base)
 chorad_module(recovery identity json)
 chorad_module(pki tls base)
 chorad_module(enroll pki client auth json proto
   HEADERS chorad/enroll.h chorad/enroll_admin.h)
-chorad_module(doctor json base m)
+chorad_module(doctor quota_fit json base m)
 chorad_module(member_status doctor)
 chorad_module(filter base PkgConfig::ZSTD DIR backup/filter)
 chorad_module(objstore curl_client json base PkgConfig::OPENSSL PkgConfig::EXPAT
@@ -98,7 +99,7 @@ chorad_module(replay backup_io filter domain snapshot data_dir DIR backup/replay
 # The engine drives Raft and reaches the other parts only through hooks; node connects
 # them.
 chorad_group(node)
-chorad_module(import data_dir snapshot wal raft cluster json)
+chorad_module(import data_dir quota_fit snapshot wal raft cluster alarm json)
 chorad_module(node_flow base DIR flow HEADERS chorad/write_limits.h chorad/write_rate.h)
 chorad_module(node_health raft DIR health HEADERS chorad/node_health.h node/health/report.h)
 chorad_module(node_engine node_flow node_health request raft wal base codec PkgConfig::UV
@@ -112,8 +113,8 @@ chorad_module(node_members node_remote identity json
 chorad_module(node_rejoin node_members DIR rejoin HEADERS node/rejoin.h)
 chorad_module(node_leases node_members codec DIR leases
   HEADERS node/leases.h node/leases/horizon.h)
-chorad_module(node_snapshot node_members snapshot DIR snapshot HEADERS node/snapshot.h)
-chorad_module(node_maintenance node_members json
+chorad_module(node_snapshot node_members import DIR snapshot HEADERS node/snapshot.h)
+chorad_module(node_maintenance node_members quota_fit json
   DIR maintenance HEADERS node/maintenance.h)
 chorad_module(node_repair node_snapshot DIR repair HEADERS node/repair.h chorad/repair.h)
 chorad_module(node_backup node_members backup_io filter snapshot

@@ -135,4 +135,10 @@ struct bbolt_visitor {
 int bbolt_walk(const struct bbolt_source *source,
                const struct bbolt_visitor *visitor, struct errmsg *msg);
 
+/* The same, and sets *is_packed if the walk has visited every page. That holds for the
+ * writer's images, but not after a commit by bbolt, which frees the previous root page. */
+int bbolt_walk_packed(const struct bbolt_source *source,
+                      const struct bbolt_visitor *visitor, bool *is_packed,
+                      struct errmsg *msg);
+
 #endif

@@ -12,6 +12,9 @@
  *       identity           chorad/identity.h
  *     snap/                received snapshots, and etcd's .snap files
  *       db                 etcd's database (chorad/import.h)
+ *       db.stale           the same, once etcd can no longer continue from it
+ *     imported             the entry at which snap/db ends
+ *     restored             the size of etcd's snapshot, from its restore to the first startup
  *     repair/              chorad/repair.h
  *       peers, pending, done, history
  *     rejoin               rejoin.pending, renamed once the new WAL exists
@@ -36,6 +39,7 @@
 #define DATA_NAME_STORE "kv"
 #define DATA_NAME_IDENTITY "identity"
 #define DATA_NAME_LOST "lost"
+#define DATA_NAME_RESTORED "restored"
 
 /* Paths relative to the data directory. snapshotter_install_dir builds kv.new. */
 #define DATA_MEMBER "member"
@@ -47,6 +51,9 @@
 #define DATA_WAL "member/wal"
 #define DATA_SNAP "member/snap"
 #define DATA_ETCD_DB "member/snap/db"
+#define DATA_ETCD_DB_STALE DATA_ETCD_DB ".stale"
+#define DATA_IMPORTED "member/imported"
+#define DATA_RESTORED "member/" DATA_NAME_RESTORED
 #define DATA_REPAIR "member/repair"
 #define DATA_REPAIR_PEERS "member/repair/peers"
 #define DATA_REPAIR_PENDING "member/repair/pending"

@@ -9,17 +9,21 @@
  *
  * The new store is built in a temporary directory and renamed once it is
  * durable, so an interrupted import starts again from scratch. The import reads
- * etcd's files and never changes them. */
+ * etcd's files and never changes them, so etcd can reopen the directory until the WAL
+ * has a snapshot record after the database's last entry. The database is then renamed,
+ * so that no backup job continues to copy it. */
 #ifndef CHORAD_IMPORT_H
 #define CHORAD_IMPORT_H
 
 #include "chorad/base/err.h"
 #include <stdbool.h>
+#include <stdint.h>
 
 struct import_config {
     const char *data_dir;
     const char *wal_dir;
-    const char *version; /* of chorad, for README.chorad */
+    const char *version;  /* of chorad, for README.chorad */
+    uint64_t quota_bytes; /* 0: none */
 };
 
 /* Imports a database if necessary. Call it at startup, before the store and the
@@ -35,7 +39,17 @@ struct import_config {
  *
  * ERR_BUSY: etcd is running on the directory. ERR_CORRUPT: the files are damaged
  * or inconsistent. ERR_UNSUPPORTED: chorad cannot represent the data. ERR_NOSPC,
- * ERR_IO. An error before the renames changes nothing. */
+ * ERR_IO. ERR_NO_SPACE: the store would not fit the quota (chorad/quota_fit.h).
+ * ERR_EXISTS: member/snap/db is beside a store that did not come from it. An error before
+ * the renames changes nothing. */
 int import_run(const struct import_config *config, struct errmsg *msg);
+
+/* Renames etcd's database if it ends before `wal_start`, the index of the WAL's newest
+ * durable snapshot record, and removes an empty one. Call it after import_run, with the
+ * WAL locked. Blocks. Failures are logged, and the next call tries again. */
+void import_retire(const char *data_dir, uint64_t wal_start);
+
+/* Logs a warning if etcd's database still has its name. */
+void import_warn_if_frozen(const char *data_dir);
 
 #endif

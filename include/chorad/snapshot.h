@@ -22,6 +22,7 @@ struct snapshot_info {
     uint64_t term; /* of that entry; 0 before etcd 3.6 */
     char version[SNAPSHOT_VERSION_MAX + 1]; /* storageVersion, or "" */
     uint64_t bytes;                         /* of the image */
+    bool by_chorad; /* snapshot_write made it; set only by snapshot_build */
 };
 
 /* The progress of a conversion. Only the ratio of `done` to `total` has a meaning. */
@@ -63,6 +64,15 @@ struct snapshot_file {
     int fd;
     const char *name; /* for messages */
 };
+
+#define SNAPSHOT_SUM_BYTES 32
+
+/* Whether a file of that size has a SHA-256 after its image. The page size is a multiple
+ * of 512, so the remainder is the checksum (source: etcd). */
+static inline bool snapshot_has_sum(uint64_t file_bytes)
+{
+    return file_bytes % 512 == SNAPSHOT_SUM_BYTES;
+}
 
 /* Reads the image's index, term, version and size from a few of its pages. ERR_CORRUPT:
  * the file is not an image, or these pages are damaged. */

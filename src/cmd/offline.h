@@ -86,8 +86,13 @@ struct bbolt_file {
     bool has_sum; /* a SHA-256 follows the image */
 };
 
+/* Opens the file, and calls bbolt_file_check_current. */
 int bbolt_file_open(struct bbolt_file *image, const char *path,
                     struct errmsg *msg);
+/* ERR_INVALID if the file is etcd's database in a directory that chorad has taken over,
+ * unless the store there is known to be no newer. */
+int bbolt_file_check_current(const struct bbolt_file *image,
+                             struct errmsg *msg);
 void bbolt_file_close(struct bbolt_file *image);
 /* Reads exactly `len` bytes, or fails. */
 int bbolt_file_read(const struct bbolt_file *image, uint64_t offset,

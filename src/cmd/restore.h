@@ -13,6 +13,7 @@ struct restore_edits {
     uint64_t bump_by;
     uint64_t bump_to;
     bool clear_alarms;
+    uint64_t etcd_bytes; /* the size of the source if etcd wrote it, or 0 */
     uint64_t origin; /* see identity.h; 0: the member derives it at startup */
     uint64_t parent; /* these three as in identity.h */
     uint64_t parent_index;

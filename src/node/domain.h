@@ -15,6 +15,9 @@ void domain_init(struct domain *domain, const struct node_config *config,
 /* Returns the backlog that the write limits apply to. Any thread. */
 uint64_t domain_unflushed_bytes(const struct domain *domain);
 
+/* Returns whether the member is still joining: it has not published its name yet. */
+bool domain_is_joining(const struct domain *domain);
+
 /* Returns whether `cost` more bytes fit within the quota. Any thread. */
 bool domain_has_room(const struct domain *domain, uint64_t cost);
 

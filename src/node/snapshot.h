@@ -22,6 +22,7 @@ struct snapshotter {
     uint64_t hold_until_ns;
     uint64_t recipient;      /* of the last snapshot, until it has caught up */
     struct install *install; /* from its arrival to the end of its cleanup */
+    uint64_t remind_ns;
 };
 
 /* ---- log_release.c ---- */
@@ -35,6 +36,11 @@ void snapshotter_check(struct snapshotter *snapshotter);
 /* Releases the WAL before `index`, and removes old segments and images on a
  * worker. The store and a snapshot record at that index must be durable. */
 void snapshotter_release_log(struct snapshotter *snapshotter, uint64_t index);
+
+/* ---- remind.c ---- */
+
+/* Warns once an hour while etcd's database has its name. Call it on every tick. */
+void snapshotter_remind(struct snapshotter *snapshotter, uint64_t now_ns);
 
 /* ---- send.c ---- */
 

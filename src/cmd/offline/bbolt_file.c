@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SUM_BYTES 32
+#define SUM_BYTES SNAPSHOT_SUM_BYTES
 #define CHUNK_BYTES ((size_t)1 << 20)
 
 int bbolt_file_open(struct bbolt_file *image, const char *path,
@@ -27,10 +27,8 @@ int bbolt_file_open(struct bbolt_file *image, const char *path,
     if (!S_ISREG(st.st_mode))
         return err_set(msg, ERR_INVALID, "%s: not a regular file", path);
     image->size = (uint64_t)st.st_size;
-    /* The page size is a multiple of 512, so a remainder of 32 bytes is the
-     * checksum (source: etcd). */
-    image->has_sum = image->size % 512 == SUM_BYTES;
-    return 0;
+    image->has_sum = snapshot_has_sum(image->size);
+    return bbolt_file_check_current(image, msg);
 }
 
 void bbolt_file_close(struct bbolt_file *image)

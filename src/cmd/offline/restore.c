@@ -223,6 +223,17 @@ static int edit_store(const struct restore *r, struct store *store)
                    : 0;
 }
 
+/* The first startup compares the store with this size and the quota. */
+static int note_etcd_bytes(const struct restore *r, const char *dir)
+{
+    char *text = mem_printf("%" PRIu64 "\n", r->edits.etcd_bytes);
+    int err = file_write_atomic(data_path(dir, DATA_NAME_RESTORED).text, text,
+                                strlen(text), 0600, r->msg);
+
+    free(text);
+    return err;
+}
+
 static int build_restored_store(struct restore *r)
 {
     struct data_path tmp = data_path(r->data_dir, DATA_NEW);
@@ -245,6 +256,8 @@ static int build_restored_store(struct restore *r)
      * then refuses a --wal-dir that does not hold the WAL of a restore. */
     if (err == 0)
         err = identity_write_file(dir.text, &(struct identity){0}, r->msg);
+    if (err == 0 && r->edits.etcd_bytes > 0)
+        err = note_etcd_bytes(r, tmp.text);
     if (err < 0)
         (void)file_remove_tree(tmp.text, NULL);
     return err;

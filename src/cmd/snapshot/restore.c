@@ -40,6 +40,7 @@ static int build_from_image(void *arg, const char *dir,
     tool_progress_meter(&meter, r->options, "restoring");
     err = snapshot_build(&build, &info, msg);
     progress_meter_end(&meter);
+    edits->etcd_bytes = info.by_chorad ? 0 : info.bytes;
     edits->bump_by = r->options->bump_revision;
     return err;
 }

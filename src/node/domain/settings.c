@@ -90,3 +90,13 @@ bool domain_has_room(const struct domain *domain, uint64_t cost)
     return cost == 0 || domain->quota_bytes == 0 ||
            store_size(domain->store).total + cost < domain->quota_bytes;
 }
+
+bool domain_is_joining(const struct domain *domain)
+{
+    const struct cluster_member *self =
+        cluster_find(domain->cluster, domain->member_id);
+
+    return self == NULL ||
+           ((self->name == NULL || self->name[0] == '\0') &&
+            (self->client_urls == NULL || self->client_urls[0] == NULL));
+}

@@ -2,8 +2,10 @@
  * membership, Raft's configuration, and the applied index and term. */
 #include "internal.h"
 
+#include "chorad/alarm.h"
 #include "chorad/base/log.h"
 #include "chorad/base/progress_meter.h"
+#include "chorad/quota_fit.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +15,7 @@ struct conversion {
     struct store *store;
     const struct wal_contents *log;
     const struct membership *history;
+    uint64_t quota_bytes;
 };
 
 static int report_progress(void *arg, const struct snapshot_progress *at)
@@ -143,8 +146,44 @@ static uint64_t term_of(const struct wal_contents *log, uint64_t index)
     return wal_contents_term(log, index);
 }
 
+/* Returns the size of the entries after `index`, which the member applies next. */
+static uint64_t unapplied_bytes(const struct wal_contents *log, uint64_t index)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < log->entry_count; i++)
+        if (log->entries[i].index > index)
+            bytes += log->entries[i].len;
+    return bytes;
+}
+
+static int check_converted_size(const struct conversion *c,
+                                const struct snapshot_info *info,
+                                struct errmsg *msg)
+{
+    uint64_t unapplied = unapplied_bytes(c->log, info->index);
+    struct quota_fit fit = {.quota_bytes = c->quota_bytes,
+                            .store_bytes =
+                                store_size(c->store).total + unapplied,
+                            .etcd_bytes = info->bytes + unapplied,
+                            .from_chorad = info->by_chorad};
+    struct alarms *alarms;
+    int err;
+
+    if (quota_fit_holds(&fit))
+        return 0;
+    err = alarms_open(c->store, &alarms, msg);
+    if (err < 0)
+        return err;
+    fit.has_alarm = alarms_active(alarms, ALARM_NOSPACE);
+    alarms_close(alarms);
+    err = quota_fit_check(&fit, msg);
+    return err < 0 ? err_wrap(msg, err, "etcd's files are unchanged") : 0;
+}
+
 static int finish_conversion(struct conversion *c, const char *dir,
-                             uint64_t index, struct errmsg *msg)
+                             const struct snapshot_info *info,
+                             struct errmsg *msg)
 {
     struct store_config config = {.dir = dir};
     int err = store_open(&config, &c->store, msg);
@@ -161,20 +200,24 @@ static int finish_conversion(struct conversion *c, const char *dir,
     if (err == 0) {
         /* The mark comes last, because the store flushes only the writes before
          * a mark. */
-        store_mark(c->store, index, term_of(c->log, index));
+        store_mark(c->store, info->index, term_of(c->log, info->index));
         err = store_flush_wait(c->store);
         if (err < 0)
             (void)err_set(msg, err, "%s: write: %s", dir, err_text(err));
     }
+    if (err == 0)
+        err = check_converted_size(c, info, msg);
     store_close(c->store);
     return err;
 }
 
 int import_convert(const struct database *db, const char *dir,
                    const struct wal_contents *log,
-                   const struct membership *history, struct errmsg *msg)
+                   const struct membership *history, uint64_t quota_bytes,
+                   struct errmsg *msg)
 {
-    struct conversion c = {.log = log, .history = history};
+    struct conversion c = {
+        .log = log, .history = history, .quota_bytes = quota_bytes};
     struct progress_meter meter;
     struct snapshot_build build = {
         .file = {db->fd, db->path},
@@ -189,5 +232,5 @@ int import_convert(const struct database *db, const char *dir,
                          "importing the etcd database");
     err = snapshot_build(&build, &info, msg);
     progress_meter_end(&meter);
-    return err == 0 ? finish_conversion(&c, dir, info.index, msg) : err;
+    return err == 0 ? finish_conversion(&c, dir, &info, msg) : err;
 }

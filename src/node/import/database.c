@@ -4,7 +4,6 @@
 
 #include "chorad/base/file_lock.h"
 #include <dirent.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,10 +18,18 @@ static char *import_db_path(const struct import_config *config)
     return mem_strdup(data_path(config->data_dir, DATA_ETCD_DB).text);
 }
 
-static char *received_path(const struct import_config *config, uint64_t index)
+static char *received_path(const char *data_dir, uint64_t index)
 {
-    return mem_printf("%s/" DATA_SNAP "/%016" PRIx64 RECEIVED, config->data_dir,
-                      index);
+    return mem_printf("%s/" DATA_SNAP "/%016" PRIx64 RECEIVED, data_dir, index);
+}
+
+bool import_db_received_at(const char *data_dir, uint64_t index)
+{
+    char *path = received_path(data_dir, index);
+    bool found = access(path, F_OK) == 0;
+
+    free(path);
+    return found;
 }
 
 /* Checking the name is enough, because etcd gives a received database this name
@@ -95,8 +102,9 @@ static int open_received(struct database *db,
     uint64_t index = log->snapshot.index;
 
     import_db_close(db);
-    *db = (struct database){
-        .path = received_path(config, index), .fd = -1, .received = true};
+    *db = (struct database){.path = received_path(config->data_dir, index),
+                            .fd = -1,
+                            .received = true};
     if (access(db->path, F_OK) != 0)
         return err_set(msg, ERR_CORRUPT,
                        "the WAL in %s begins after entry %" PRIu64
@@ -141,19 +149,6 @@ int import_db_open(struct database *db, const struct import_config *config,
     if (err == 0 && (!own || db->info.index < log->snapshot.index))
         err = open_received(db, config, log, msg);
     return err == 0 ? check_end(db, config, log, msg) : err;
-}
-
-uint64_t import_db_index(const char *path)
-{
-    struct snapshot_file file = {open(path, O_RDONLY | O_CLOEXEC), path};
-    struct snapshot_info info = {.index = 0};
-
-    if (file.fd < 0)
-        return 0;
-    if (snapshot_info_read(&file, &info, NULL) < 0)
-        info.index = 0;
-    (void)close(file.fd);
-    return info.index;
 }
 
 void import_db_close(struct database *db)

@@ -16,6 +16,7 @@ struct import {
     struct data_path old; /* where a replaced store is moved */
     struct wal_contents log;
     struct database db;
+    struct leftover own; /* etcd's own database */
 };
 
 /* ---- reading the existing state ---- */
@@ -100,7 +101,8 @@ static int move_in(struct import *t, struct errmsg *msg)
     return file_rename_durably(t->tmp.text, t->kv.text, msg);
 }
 
-static int import_database(struct import *t, struct errmsg *msg)
+static int import_database(struct import *t, uint64_t quota_bytes,
+                           struct errmsg *msg)
 {
     const struct snapshot_info *info = &t->db.info;
     struct membership members = {0};
@@ -120,7 +122,13 @@ static int import_database(struct import *t, struct errmsg *msg)
              LOG_U64("index", info->index),
              LOG_STR("storage-version", info->version));
     if (err == 0)
-        err = import_convert(&t->db, t->tmp.text, &t->log, history, msg);
+        err = import_convert(&t->db, t->tmp.text, &t->log, history, quota_bytes,
+                             msg);
+    /* The note precedes the store, so that no startup takes the database for foreign. */
+    if (err == 0 && t->own.exists)
+        err = import_note_write(
+            t->config->data_dir,
+            t->db.received ? t->own.info.index : info->index, msg);
     if (err == 0)
         err = move_in(t, msg);
     membership_close(&members);
@@ -140,11 +148,19 @@ static int take_if_newer(struct import *t, const struct found *found,
 {
     int err = read_log(t, msg);
 
-    if (err < 0 ||
-        (found->store && found->store_index >= t->log.snapshot.index))
+    if (err < 0)
         return err;
+    if (found->store && found->own &&
+        t->own.info.index > t->log.snapshot.index + t->log.entry_count)
+        return leftover_refuse(t->config->data_dir, msg);
+    if (found->store && found->store_index >= t->log.snapshot.index)
+        return 0;
     err = import_db_open(&t->db, t->config, found->own, &t->log, msg);
-    return err == 0 ? import_database(t, msg) : err;
+    if (err < 0)
+        return err;
+    /* A member checks the quota before it accepts a snapshot from its leader. */
+    return import_database(
+        t, found->store && t->db.received ? 0 : t->config->quota_bytes, msg);
 }
 
 /* An etcd that exited before it created a WAL, for example because of a wrong
@@ -164,21 +180,24 @@ static int check_unused_database(const struct import_config *config,
 
 /* Once a chorad store exists, etcd's database is outdated, unless etcd has run
  * on it again and has applied more entries. */
-static int inspect_directory(const struct import *t, const char *own,
-                             struct found *found, struct errmsg *msg)
+static int inspect_directory(struct import *t, struct found *found,
+                             struct errmsg *msg)
 {
     const struct import_config *config = t->config;
     bool unused = false;
     int err = file_check_exists(t->kv.text, &found->store, msg);
 
     if (err == 0)
-        err = file_check_exists(own, &found->own, msg);
+        err = leftover_read(config->data_dir, &t->own, msg);
     if (err < 0)
         return err;
+    found->own = t->own.exists;
     found->received = import_db_received(config);
     if (found->store && (found->own || found->received)) {
         err = store_index(t->kv.text, &found->store_index, msg);
-        found->own = found->own && import_db_index(own) > found->store_index;
+        if (err == 0 && leftover_is_foreign(&t->own, found->store_index))
+            return leftover_refuse(config->data_dir, msg);
+        found->own = t->own.info.index > found->store_index;
     } else if (found->own) {
         err = check_unused_database(config, &unused, msg);
         found->own = !unused;
@@ -188,14 +207,15 @@ static int inspect_directory(const struct import *t, const char *own,
 
 static int import_if_needed(struct import *t, struct errmsg *msg)
 {
-    struct data_path own = data_path(t->config->data_dir, DATA_ETCD_DB);
     struct found found = {.store = false};
-    int err = inspect_directory(t, own.text, &found, msg);
+    int err = inspect_directory(t, &found, msg);
 
     if (err == 0 && (found.own || found.received))
         err = take_if_newer(t, &found, msg);
-    if (err == 0 && file_exists(own.text))
-        import_note(t->config, own.text, t->db.path != NULL && !t->db.received);
+    if (err == 0 && t->db.path != NULL)
+        err = leftover_read(t->config->data_dir, &t->own, msg);
+    if (err == 0)
+        leftover_accept(t->config, &t->own, t->db.path != NULL);
     return err;
 }
 

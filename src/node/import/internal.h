@@ -7,7 +7,8 @@
  * snap_file.c   decodes .snap files
  * v2_store.c    decodes the v2 store that they contain
  * membership.c  applies WAL entries to a list of members
- * note.c        writes README.chorad into the data directory */
+ * note.c        writes and reads README.chorad and member/imported
+ * leftover.c    identifies and renames etcd's database beside a store */
 #ifndef CHORAD_IMPORT_INTERNAL_H
 #define CHORAD_IMPORT_INTERNAL_H
 
@@ -16,6 +17,8 @@
 #include "chorad/import.h"
 #include "chorad/snapshot.h"
 #include "chorad/wal.h"
+
+#include <time.h>
 
 /* ---- database.c ---- */
 
@@ -34,9 +37,8 @@ int import_db_open(struct database *db, const struct import_config *config,
                    struct errmsg *msg);
 void import_db_close(struct database *db);
 
-/* Returns the index of the last entry that the database has applied, or 0 if it
- * cannot be read. */
-uint64_t import_db_index(const char *path);
+/* Returns whether there is a snapshot from the leader for that index. */
+bool import_db_received_at(const char *data_dir, uint64_t index);
 
 /* Sets *unused if etcd's own database is empty, as after a failed first
  * startup. There is then nothing to import. Fails if the database is damaged or
@@ -93,18 +95,53 @@ int import_history(const struct import_config *config,
 /* ---- convert.c ---- */
 
 /* Builds the store in `dir`. Unless it is NULL, `history` replaces the
- * database's membership. */
+ * database's membership. ERR_NO_SPACE if the store does not fit `quota_bytes`. */
 int import_convert(const struct database *db, const char *dir,
                    const struct wal_contents *log,
-                   const struct membership *history, struct errmsg *msg);
+                   const struct membership *history, uint64_t quota_bytes,
+                   struct errmsg *msg);
 
 /* ---- note.c ---- */
 
-/* Reports, in the server log and in README.chorad, that etcd's database at
- * `path` is no longer updated. Writes the file if it is missing, or if `taken`
- * (the database was imported at this startup). A failed write only logs a
- * warning. Does nothing for an empty database. */
-void import_note(const struct import_config *config, const char *path,
-                 bool taken);
+/* The record of the etcd database that belongs to this directory. */
+struct import_note {
+    bool exists;
+    bool in_readme; /* only there, as earlier releases left it */
+    uint64_t index; /* of the database's last entry */
+    struct timespec written;
+};
+
+int import_note_read(const char *data_dir, struct import_note *note,
+                     struct errmsg *msg);
+/* Durably records that etcd's database ends at `index`. */
+int import_note_write(const char *data_dir, uint64_t index, struct errmsg *msg);
+/* Removes the record, and makes README.chorad describe the renamed database. */
+int import_note_end(const char *data_dir, struct errmsg *msg);
+/* Writes README.chorad. A failure only logs a warning. */
+void import_write_readme(const struct import_config *config,
+                         const struct snapshot_info *info);
+
+/* ---- leftover.c ---- */
+
+/* The file member/snap/db. */
+struct leftover {
+    bool exists;
+    bool is_empty;
+    bool is_readable;
+    bool is_snapshot; /* it has a checksum, and is newer than the note */
+    struct snapshot_info info; /* zeroed unless it is readable */
+    struct import_note note;
+};
+
+int leftover_read(const char *data_dir, struct leftover *db,
+                  struct errmsg *msg);
+/* Returns whether the file cannot be a database that etcd has left beside a store that
+ * ends at `store_index`. */
+bool leftover_is_foreign(const struct leftover *db, uint64_t store_index);
+/* Returns ERR_EXISTS, with the error for such a file. */
+int leftover_refuse(const char *data_dir, struct errmsg *msg);
+/* Updates the note and README.chorad for a file that is not foreign. */
+void leftover_accept(const struct import_config *config,
+                     const struct leftover *db, bool imported);
 
 #endif

@@ -1,77 +1,121 @@
-/* Writes a note for operators into an imported data directory. */
+/* Records which etcd database belongs to an imported directory: in README.chorad for
+ * operators, and in member/imported for the next startup. Earlier releases wrote only the
+ * first, so both contain INDEX_PHRASE while the database has its name. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
-#include <fcntl.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
+#include <sys/stat.h>
 
-static const char note[] =
+#define INDEX_PHRASE "up to entry "
+#define NOTE_BYTES_MAX 65536
+
+#define BACKUP_AND_EXPORT                                                      \
+    "To take a backup, run etcdctl snapshot save. No file in member/snap is\n" \
+    "a backup, and chorad no longer needs any of them.\n\n"                    \
+    "To return to etcd without losing data, stop chorad, run\n\n"              \
+    "  chorad export --data-dir %s --to DIR\n\n"                               \
+    "and start etcd 3.7 on DIR.\n\n"
+
+static const char imported_readme[] =
     "This data directory now belongs to chorad.\n\n"
     "chorad %s imported it from etcd.\n\n"
     "  member/kv       the current data\n"
     "  member/wal      the WAL, started by etcd and continued by chorad\n"
     "  member/snap/db  etcd's database (storage version %s), unchanged:\n"
-    "                  up to entry %" PRIu64 " of the WAL\n\n"
-    "To return to etcd without losing data, stop chorad, run\n\n"
-    "  chorad export --data-dir %s --to DIR\n\n"
-    "and start etcd 3.7 on DIR.\n\n"
+    "                  " INDEX_PHRASE "%" PRIu64
+    " of the WAL\n\n" BACKUP_AND_EXPORT
     "Do not start etcd on this directory: its database is out of date.\n"
     "While the WAL still contains entry %" PRIu64 ", etcd 3.7 can replay\n"
     "the later writes. chorad releases that part of the WAL after about\n"
-    "--snapshot-count entries, and etcd then exits with \"failed to find\n"
-    "database snapshot file\". Older versions of etcd refuse to start once\n"
-    "the cluster version is 3.7.\n\n"
-    "chorad no longer needs any file in member/snap.\n";
+    "--snapshot-count entries, and renames the database to db.stale. etcd\n"
+    "then exits with \"failed to find database snapshot file\". Older\n"
+    "versions of etcd refuse to start once the cluster version is 3.7.\n";
 
-static int read_info(const char *path, struct snapshot_info *info, bool *empty)
+static const char retired_readme[] =
+    "This data directory belongs to chorad, which imported it from etcd.\n\n"
+    "  member/kv             the current data\n"
+    "  member/wal            the WAL\n"
+    "  member/snap/db.stale  etcd's database, without the writes since the\n"
+    "                        import; it can be deleted\n\n" BACKUP_AND_EXPORT
+    "Do not start etcd on this directory.\n";
+
+static int read_note_file(const char *path, struct import_note *note,
+                          struct errmsg *msg)
 {
-    struct snapshot_file file = {open(path, O_RDONLY | O_CLOEXEC), path};
+    struct buf text = {0};
+    const char *phrase;
+    struct stat st;
     int err;
 
-    *empty = false;
-    if (file.fd < 0)
-        return ERR_IO;
-    err = snapshot_info_read(&file, info, NULL);
-    if (err == 0)
-        (void)snapshot_is_empty(&file, empty, NULL);
-    (void)close(file.fd);
+    if (stat(path, &st) != 0)
+        return errno == ENOENT ? 0 : err_errno(msg, errno, "%s", path);
+    err = file_read(path, NOTE_BYTES_MAX, &text, msg);
+    buf_append(&text, "", 1);
+    phrase = strstr((const char *)text.data, INDEX_PHRASE);
+    if (phrase != NULL)
+        *note = (struct import_note){
+            .exists = true,
+            .index = strtoull(phrase + strlen(INDEX_PHRASE), NULL, 10),
+            .written = st.st_mtim};
+    buf_close(&text);
+    return err == ERR_TOOBIG ? 0 : err;
+}
+
+int import_note_read(const char *data_dir, struct import_note *note,
+                     struct errmsg *msg)
+{
+    int err;
+
+    *note = (struct import_note){.exists = false};
+    err = read_note_file(data_path(data_dir, DATA_IMPORTED).text, note, msg);
+    if (err < 0 || note->exists)
+        return err;
+    err = read_note_file(data_path(data_dir, DATA_README).text, note, msg);
+    note->in_readme = note->exists;
     return err;
 }
 
-static void write_file(const struct import_config *config, const char *path,
-                       const struct snapshot_info *info)
+static int write_note_file(const char *data_dir, const char *name, char *text,
+                           struct errmsg *msg)
+{
+    int err = file_write_atomic(data_path(data_dir, name).text, text,
+                                strlen(text), 0600, msg);
+
+    free(text);
+    return err;
+}
+
+int import_note_write(const char *data_dir, uint64_t index, struct errmsg *msg)
+{
+    return write_note_file(
+        data_dir, DATA_IMPORTED,
+        mem_printf("snap/db: " INDEX_PHRASE "%" PRIu64 "\n", index), msg);
+}
+
+int import_note_end(const char *data_dir, struct errmsg *msg)
+{
+    int err = write_note_file(data_dir, DATA_README,
+                              mem_printf(retired_readme, data_dir), msg);
+
+    return err < 0 ? err
+                   : file_remove_durably(
+                         data_path(data_dir, DATA_IMPORTED).text, msg);
+}
+
+void import_write_readme(const struct import_config *config,
+                         const struct snapshot_info *info)
 {
     struct errmsg msg = {""};
-    char *text = mem_printf(note, config->version,
+    char *text = mem_printf(imported_readme, config->version,
                             info->version[0] ? info->version : "3.5 or older",
                             info->index, config->data_dir, info->index);
 
-    /* A failure is only a warning, because no program reads the note. */
-    if (file_write_atomic(path, text, strlen(text), 0600, &msg) < 0)
+    if (write_note_file(config->data_dir, DATA_README, text, &msg) < 0)
         log_warn("failed to write the migration note in the data directory",
                  LOG_STR("error", msg.text));
-    free(text);
-}
-
-void import_note(const struct import_config *config, const char *path,
-                 bool taken)
-{
-    struct data_path file = data_path(config->data_dir, DATA_README);
-    struct snapshot_info info;
-    bool empty;
-    int err = read_info(path, &info, &empty);
-
-    /* An empty database is left by a failed first startup of etcd, and was not
-     * imported. */
-    if (empty)
-        return;
-    log_info("this directory was imported from etcd, whose database is no "
-             "longer updated; to return to etcd, use chorad export",
-             LOG_STR("database", path), LOG_STR("note", file.text));
-    if ((taken || !file_exists(file.text)) && err == 0)
-        write_file(config, file.text, &info);
 }

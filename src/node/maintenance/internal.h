@@ -12,6 +12,12 @@ void maintenance_auto_compact(struct maintenance *maintenance, uint64_t now_ns);
 
 void maintenance_check_quota(struct maintenance *maintenance, uint64_t now_ns);
 
+/* ---- quota_join.c ---- */
+
+/* Call it when the member has caught up. Stops the member and returns false if it is
+ * joining and the cluster's data does not fit its quota. */
+bool maintenance_admit_joiner(struct maintenance *maintenance);
+
 /* ---- compactor.c: pure ---- */
 
 struct compactor *compactor_new(enum node_compact_mode mode, int64_t retention,

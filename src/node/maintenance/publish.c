@@ -69,13 +69,16 @@ static void after_publish_barrier(struct node_barrier *barrier)
 
     if (barrier->err < 0)
         finish_publication(p, barrier->err);
+    else if (!maintenance_admit_joiner(p->maintenance))
+        finish_publication(p, ERR_STOPPED);
     else
         propose_attributes(p);
 }
 
 /* The entry needs another form if a member runs etcd 3.4 (members/etcd34.c).
  * While the members' versions are unknown, a read barrier comes first, so that
- * this member learns the cluster version from the log. */
+ * this member learns the cluster version from the log. A joining member needs the
+ * barrier too, because it can check its quota only when it has all the data. */
 void maintenance_publish(struct maintenance *maintenance)
 {
     struct publication *p = mem_zalloc(sizeof(*p));
@@ -83,7 +86,8 @@ void maintenance_publish(struct maintenance *maintenance)
     maintenance->publish_due = false;
     p->maintenance = maintenance;
     p->barrier.done = after_publish_barrier;
-    if (members_versions_known(maintenance->members))
+    if (members_versions_known(maintenance->members) &&
+        !domain_is_joining(maintenance->domain))
         propose_attributes(p);
     else
         engine_barrier(maintenance->engine, &p->barrier);

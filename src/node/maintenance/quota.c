@@ -98,7 +98,8 @@ static void continue_over_quota(struct quota_check *q)
                  LOG_U64("size-bytes", store_size(domain->store).total),
                  LOG_U64("quota-bytes", domain->quota_bytes),
                  LOG_STR("remedy", "check this member's disk, then run "
-                                   "`etcdctl defrag` on it"));
+                                   "`etcdctl defrag` on it; beside etcd "
+                                   "members, raise --quota-backend-bytes"));
     end_quota_round(q, 0);
 }
 
@@ -149,17 +150,27 @@ static void on_size_poll_ended(struct ask_all *ask)
 
 /* ---- polling the other voters ---- */
 
-/* etcd does not serve GET /chorad/status, and a proxy may refuse it. */
+/* etcd does not serve GET /chorad/status, and a proxy may refuse it. etcd raises the alarm
+ * at its own quota, and needs at least half as much space for the same data. Assuming that
+ * half keeps a migration from stopping writes, and still bounds this member's store. */
+static uint64_t assumed_size(const struct maintenance *maintenance, uint64_t id)
+{
+    const struct peers *peers = maintenance->members->remote.peers;
+
+    return peers == NULL || peers_runs_chorad(peers, id)
+               ? QUOTA_SIZE_UNKNOWN
+               : store_size(maintenance->domain->store).total / 2;
+}
+
 static void on_size_status(struct ask_all *ask, uint64_t id, int err,
                            unsigned code, struct bytes body)
 {
     struct quota_check *q = container_of(ask, struct quota_check, poll);
-    const uint64_t unknown = QUOTA_SIZE_UNKNOWN;
+    const uint64_t assumed = assumed_size(q->maintenance, id);
     struct member_status status = {0};
 
-    (void)id;
     if (err == 0 && code >= 400 && code < 500)
-        buf_append(&q->sizes, &unknown, sizeof(unknown));
+        buf_append(&q->sizes, &assumed, sizeof(assumed));
     else if (err == 0 && code == 200 &&
              member_status_decode(body, &status) == 0 && !status.repairing)
         buf_append(&q->sizes, &status.db_size, sizeof(status.db_size));
@@ -225,7 +236,9 @@ static void join_quota_round(struct maintenance *maintenance, uint64_t cost,
 
 void maintenance_note_over_quota(struct maintenance *maintenance, uint64_t cost)
 {
-    join_quota_round(maintenance, cost, NULL);
+    /* A joining member exits instead of raising the alarm (quota_join.c). */
+    if (!domain_is_joining(maintenance->domain))
+        join_quota_round(maintenance, cost, NULL);
 }
 
 void maintenance_ask_room(struct maintenance *maintenance,

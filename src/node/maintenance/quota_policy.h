@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The size of a voter that does not report one, such as etcd. It counts as full. */
+/* The size of a voter that does not report one. It counts as full. */
 #define QUOTA_SIZE_UNKNOWN UINT64_MAX
 
 struct quota_facts {

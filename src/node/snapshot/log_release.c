@@ -5,6 +5,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
+#include "chorad/import.h"
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -55,6 +56,7 @@ static void purge(struct node_work *work)
         log_warn("failed to remove old WAL segments",
                  LOG_STR("error", msg.text));
     purge_images(p->snapshotter, p->index);
+    import_retire(p->snapshotter->config->data_dir, p->index);
 }
 
 static void purged(struct node_work *work)

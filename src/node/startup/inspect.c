@@ -83,7 +83,9 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
     struct startup *startup = boot->startup;
     const struct import_config import = {.data_dir = startup->config->data_dir,
                                          .wal_dir = startup->wal_dir,
-                                         .version = CHORAD_VERSION};
+                                         .version = CHORAD_VERSION,
+                                         .quota_bytes =
+                                             startup->domain->quota_bytes};
     int err = remove_unfinished_install(kv_dir, msg);
 
     if (err == 0)

@@ -102,6 +102,12 @@ void boot_advise(struct boot *boot, int err, struct errmsg *msg);
 bool boot_has_data(const struct boot *boot);
 bool boot_log_is_empty(const struct boot *boot);
 
+/* ---- restored_size.c ---- */
+
+/* ERR_NO_SPACE if this is the first startup after a restore, and the store does not fit
+ * the quota. */
+int boot_check_restored_size(const struct boot *boot, struct errmsg *msg);
+
 /* ---- ask.c ---- */
 
 /* Queries every member that the settings or the data directory name, and sets

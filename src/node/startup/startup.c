@@ -7,6 +7,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
 #include "chorad/data_dir.h"
+#include "chorad/import.h"
 
 #include <inttypes.h>
 #include <sys/stat.h>
@@ -266,11 +267,15 @@ int startup_run(struct startup *startup, struct cluster_start *start,
     if (err == 0)
         err = boot_inspect(&boot, msg);
     boot_advise(&boot, err, msg);
+    if (err == 0)
+        err = boot_check_restored_size(&boot, msg);
     boot.fingerprint = disk_fingerprint(startup);
     if (err == 0)
         err = read_initial_cluster(&boot, msg);
     if (err == 0)
         err = decide_until_done(&boot, msg);
+    if (err == 0)
+        import_retire(config->data_dir, startup->snapshotter->index);
     wal_contents_close(&boot.log);
     cluster_start_close(&boot.saved);
     cluster_list_close(&boot.report.members);

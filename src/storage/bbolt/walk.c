@@ -250,8 +250,23 @@ static int visit_bucket(struct walk *walk, const struct node *node,
                      : visit_page(&below, root, &all, 0);
 }
 
+static bool has_seen_all_pages(const struct image *image)
+{
+    for (uint64_t id = 2; id < image->info.pages; id++)
+        if (!(image->seen[id / 8] >> id % 8 & 1))
+            return false;
+    return true;
+}
+
 int bbolt_walk(const struct bbolt_source *source,
                const struct bbolt_visitor *visitor, struct errmsg *msg)
+{
+    return bbolt_walk_packed(source, visitor, NULL, msg);
+}
+
+int bbolt_walk_packed(const struct bbolt_source *source,
+                      const struct bbolt_visitor *visitor, bool *is_packed,
+                      struct errmsg *msg)
 {
     const struct bounds all = {0};
     struct image image = {.source = source, .msg = msg};
@@ -272,6 +287,9 @@ int bbolt_walk(const struct bbolt_source *source,
     err = free_list_read(&image);
     if (err == 0)
         err = visit_page(&walk, image.info.root, &all, 0);
+    if (is_packed != NULL)
+        *is_packed = err == 0 && image.info.free_list == UINT64_MAX &&
+                     has_seen_all_pages(&image);
     free(image.seen);
     return err;
 }

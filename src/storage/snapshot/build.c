@@ -76,7 +76,8 @@ static int fill_builder(struct build *b, const struct snapshot_build *config)
     err = store_builder_open(config->dir, b->info->bytes, &b->builder, b->msg);
     if (err < 0)
         return err;
-    err = bbolt_walk(&b->source.image, &visitor, b->msg);
+    err = bbolt_walk_packed(&b->source.image, &visitor, &b->info->by_chorad,
+                            b->msg);
     /* The image did not cause this error, so its name is not added. */
     if (err < 0 && b->ended)
         return err;

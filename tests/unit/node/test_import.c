@@ -621,6 +621,65 @@ static void a_note_is_left(void **state)
     free(path);
 }
 
+static bool has_file(const struct dirs *d, const char *name)
+{
+    char *path = in(d, name);
+    bool found = file_exists(path);
+
+    free(path);
+    return found;
+}
+
+static void renamed_once_etcd_cannot_continue(void **state)
+{
+    struct dirs *d = *state;
+
+    make_log(d, 4, 8);
+    make_database(d, "member/snap/db", 6, "3.7.0");
+    take(d);
+    import_retire(d->root, 6);
+    make_database(d, "member/snap/0000000000000007.snap.db", 7, "3.7.0");
+    import_retire(d->root, 7);
+    assert_true(has_file(d, "member/snap/db"));
+    import_retire(d->root, 8);
+    assert_false(has_file(d, "member/snap/db"));
+    assert_true(has_file(d, "member/snap/db.stale"));
+    assert_false(has_file(d, "member/imported"));
+}
+
+/* etcd can advance its database to the end of the WAL, and do nothing else. */
+static void a_replaced_database_is_refused(void **state)
+{
+    struct dirs *d = *state;
+
+    make_log(d, 4, 8);
+    make_database(d, "member/snap/db", 6, "3.7.0");
+    take(d);
+    for (uint64_t index = 5; index <= 9; index += 4) {
+        make_database(d, "member/snap/db", index, "3.7.0");
+        assert_int_equal(import_run(&d->config, &d->msg), ERR_EXISTS);
+        import_retire(d->root, 100);
+        assert_true(has_file(d, "member/snap/db"));
+    }
+    make_database(d, "member/snap/db", 8, "3.7.0");
+    take(d);
+    import_retire(d->root, 9);
+    assert_false(has_file(d, "member/snap/db"));
+}
+
+static void a_store_beyond_the_quota(void **state)
+{
+    struct dirs *d = *state;
+
+    make_log(d, 4, 8);
+    make_database(d, "member/snap/db", 6, "3.7.0");
+    d->config.quota_bytes = 4096;
+    assert_refused(d, ERR_NO_SPACE, "--quota-backend-bytes=1048576 ");
+    assert_false(has_file(d, "member/imported"));
+    d->config.quota_bytes = 1048576;
+    take(d);
+}
+
 static char *digest(const struct dirs *d, const char *name)
 {
     char *path = in(d, name);
@@ -691,6 +750,9 @@ int main(void)
         TEST(a_damaged_database),
         TEST(a_start_that_was_cut_off),
         TEST(a_note_is_left),
+        TEST(renamed_once_etcd_cannot_continue),
+        TEST(a_replaced_database_is_refused),
+        TEST(a_store_beyond_the_quota),
         TEST(etcds_files_stay_as_they_are),
     };
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#define ETCD QUOTA_SIZE_UNKNOWN
+#define HIDDEN QUOTA_SIZE_UNKNOWN
 
 enum { STUCK = 1, LEARNER = 2, HAD_ROOM = 4 };
 
@@ -26,7 +26,7 @@ static const struct row {
     {"the same, and one is down", 3, 1, {100}, 0, {QUOTA_CONTINUE, 800}},
     {"two of five", 5, 4, {100, 2000, 300, 200}, 0, {QUOTA_CONTINUE, 600}},
     {"three of five", 5, 4, {100, 2000, 950, 200}, 0, {QUOTA_ALARM}},
-    {"beside etcd", 3, 2, {100, ETCD}, 0, {QUOTA_ALARM}},
+    {"behind a proxy", 3, 2, {100, HIDDEN}, 0, {QUOTA_ALARM}},
     {"no response", 3, 0, {0}, 0, {QUOTA_UNKNOWN}},
     {"stuck, and no response", 3, 0, {0}, STUCK | HAD_ROOM, {QUOTA_UNKNOWN}},
     {"no response this time", 3, 0, {0}, HAD_ROOM, {QUOTA_CONTINUE, 500}},

@@ -1,0 +1,182 @@
+/* Handles member/snap/db beside a store. The file is one of these:
+ *
+ *   etcd's own  It was imported, and etcd may have continued it since. It keeps its name
+ *               while etcd can reopen the directory, and is then renamed.
+ *   empty       etcd and etcdutl create one if there is none. It is removed.
+ *   foreign     An operator may have copied it there to restore it. Startup fails, and the
+ *               file is never touched. etcd before 3.7 can leave a partly replayed
+ *               database that looks the same. */
+#include "internal.h"
+
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static bool is_later(struct timespec a, struct timespec b)
+{
+    return a.tv_sec != b.tv_sec ? a.tv_sec > b.tv_sec : a.tv_nsec > b.tv_nsec;
+}
+
+static void read_leftover_content(const char *path, struct leftover *db)
+{
+    struct snapshot_file file = {open(path, O_RDONLY | O_CLOEXEC), path};
+
+    if (file.fd < 0)
+        return;
+    db->is_readable = snapshot_info_read(&file, &db->info, NULL) == 0;
+    if (db->is_readable)
+        (void)snapshot_is_empty(&file, &db->is_empty, NULL);
+    else
+        db->info = (struct snapshot_info){0};
+    (void)close(file.fd);
+}
+
+int leftover_read(const char *data_dir, struct leftover *db, struct errmsg *msg)
+{
+    struct data_path path = data_path(data_dir, DATA_ETCD_DB);
+    struct stat st;
+    int err;
+
+    *db = (struct leftover){.exists = false};
+    err = import_note_read(data_dir, &db->note, msg);
+    if (err < 0)
+        return err;
+    if (stat(path.text, &st) != 0)
+        return errno == ENOENT ? 0 : err_errno(msg, errno, "%s", path.text);
+    db->exists = true;
+    if (!S_ISREG(st.st_mode))
+        return 0;
+    db->is_empty = st.st_size == 0;
+    /* Only a saved snapshot has a checksum, but such a file may have been imported too. */
+    db->is_snapshot =
+        snapshot_has_sum((uint64_t)st.st_size) &&
+        (!db->note.exists || is_later(st.st_ctim, db->note.written));
+    read_leftover_content(path.text, db);
+    return 0;
+}
+
+/* etcd only advances its database. Without a note it has started from an empty one, and
+ * has replayed the whole WAL. */
+bool leftover_is_foreign(const struct leftover *db, uint64_t store_index)
+{
+    if (!db->exists || db->is_empty)
+        return false;
+    if (!db->is_readable)
+        return db->is_snapshot || !db->note.exists;
+    return db->is_snapshot ||
+           db->info.index < (db->note.exists ? db->note.index : store_index);
+}
+
+int leftover_refuse(const char *data_dir, struct errmsg *msg)
+{
+    return err_set(
+        msg, ERR_EXISTS,
+        "%s/" DATA_ETCD_DB
+        " is not a database that chorad has imported: it was copied there, "
+        "which restores nothing, or etcd has failed to start here. Move it out "
+        "of the directory. Then start again to keep the current data, or "
+        "restore the file into a new directory with `chorad snapshot restore`",
+        data_dir);
+}
+
+void leftover_accept(const struct import_config *config,
+                     const struct leftover *db, bool imported)
+{
+    struct data_path path = data_path(config->data_dir, DATA_ETCD_DB);
+    bool changed = !db->note.exists || db->note.index != db->info.index;
+    struct errmsg msg = {""};
+
+    if (!db->exists || db->is_empty)
+        return;
+    if (!imported && (changed || !db->is_readable))
+        log_warn("etcd's database has changed since the import; chorad uses "
+                 "only its own store and the WAL",
+                 LOG_STR("path", path.text),
+                 LOG_STR("remedy", "if you copied the file there to restore "
+                                   "it, use `chorad snapshot restore`"));
+    if (!db->is_readable)
+        return;
+    if ((changed || db->note.in_readme) &&
+        import_note_write(config->data_dir, db->info.index, &msg) < 0)
+        log_warn("failed to record the state of etcd's database",
+                 LOG_STR("error", msg.text));
+    if (imported || changed ||
+        !file_exists(data_path(config->data_dir, DATA_README).text))
+        import_write_readme(config, &db->info);
+}
+
+static int rename_leftover(const char *data_dir, struct errmsg *msg)
+{
+    struct data_path from = data_path(data_dir, DATA_ETCD_DB);
+    struct data_path to = data_path(data_dir, DATA_ETCD_DB_STALE);
+    int err = file_rename_durably(from.text, to.text, msg);
+
+    if (err == 0)
+        log_warn("renamed etcd's database, which is out of date and can be "
+                 "deleted; etcd can no longer start on this directory",
+                 LOG_STR("from", from.text), LOG_STR("path", to.text),
+                 LOG_STR("remedy",
+                         "take backups with `etcdctl snapshot save`; to return "
+                         "to etcd, use `chorad export`"));
+    return err;
+}
+
+static int remove_empty_leftover(const char *data_dir, struct errmsg *msg)
+{
+    struct data_path path = data_path(data_dir, DATA_ETCD_DB);
+
+    log_warn("removing an empty database that etcd or etcdutl has created",
+             LOG_STR("path", path.text),
+             LOG_STR("remedy", "on this directory, use chorad's commands, "
+                               "such as `chorad defrag`"));
+    return file_remove_durably(path.text, msg);
+}
+
+/* A file that has changed since the note was written is left for the next startup. etcd
+ * can also continue from a snapshot that it has received and not installed. */
+static bool is_due_for_rename(const char *data_dir, const struct leftover *db,
+                              uint64_t wal_start)
+{
+    return db->note.exists && !db->is_snapshot &&
+           (!db->is_readable || db->info.index == db->note.index) &&
+           db->note.index < wal_start &&
+           !import_db_received_at(data_dir, wal_start);
+}
+
+/* The note is removed last, so the next call completes an interrupted one. */
+void import_retire(const char *data_dir, uint64_t wal_start)
+{
+    struct errmsg msg = {""};
+    struct leftover db;
+    int err = leftover_read(data_dir, &db, &msg);
+
+    if (err == 0 && db.is_empty)
+        err = remove_empty_leftover(data_dir, &msg);
+    else if (err == 0 && db.exists &&
+             !is_due_for_rename(data_dir, &db, wal_start))
+        return;
+    else if (err == 0 && db.exists)
+        err = rename_leftover(data_dir, &msg);
+    if (err == 0 && db.note.exists)
+        err = import_note_end(data_dir, &msg);
+    if (err < 0)
+        log_warn("failed to retire etcd's database",
+                 LOG_STR("error", msg.text));
+}
+
+void import_warn_if_frozen(const char *data_dir)
+{
+    struct data_path path = data_path(data_dir, DATA_ETCD_DB);
+
+    if (file_exists(path.text))
+        log_warn("etcd's database is no longer updated, so a copy of it is not "
+                 "a backup",
+                 LOG_STR("path", path.text),
+                 LOG_STR("remedy",
+                         "take backups with `etcdctl snapshot save`; delete "
+                         "the file unless you may start etcd 3.7 on this "
+                         "directory again"));
+}

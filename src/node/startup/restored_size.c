@@ -1,0 +1,44 @@
+/* Checks a restored store against the quota, which the restore command does not know. */
+#include "internal.h"
+
+#include "chorad/base/file.h"
+#include "chorad/data_dir.h"
+#include "chorad/quota_fit.h"
+
+#include <stdlib.h>
+
+#define RESTORED_BYTES_MAX 32
+
+/* Returns the size of the restored snapshot if etcd wrote it, and otherwise 0. */
+static uint64_t read_etcd_bytes(const char *path)
+{
+    struct buf text = {0};
+    uint64_t bytes = 0;
+
+    if (file_read(path, RESTORED_BYTES_MAX, &text, NULL) == 0) {
+        buf_append(&text, "", 1);
+        bytes = strtoull((const char *)text.data, NULL, 10);
+    }
+    buf_close(&text);
+    return bytes;
+}
+
+int boot_check_restored_size(const struct boot *boot, struct errmsg *msg)
+{
+    const struct domain *domain = boot->startup->domain;
+    struct data_path path =
+        data_path(boot->startup->config->data_dir, DATA_RESTORED);
+    struct quota_fit fit = {.quota_bytes = domain->quota_bytes};
+    int err;
+
+    /* A restore writes term 1, and the first startup fills in the store's identity. */
+    if (boot->applied_term != 1 || boot->store_copy.n > 0 ||
+        !startup_is(&boot->facts, STORE_SOUND))
+        return 0;
+    fit.store_bytes = store_size(domain->store).total;
+    fit.etcd_bytes = read_etcd_bytes(path.text);
+    fit.from_chorad = fit.etcd_bytes == 0;
+    fit.has_alarm = alarms_active(domain->alarms, ALARM_NOSPACE);
+    err = quota_fit_check(&fit, msg);
+    return err < 0 ? err : file_remove_tree(path.text, msg);
+}
