@@ -124,6 +124,17 @@ enum doctor_auth {
     DOCTOR_AUTH_UNSUPPORTED /* etcd 3.4 */
 };
 
+/* A sample of etcd's records, from which their size in chorad is estimated. */
+struct doctor_sample {
+    const struct doctor_member
+        *member; /* the largest etcd member; NULL: there is none */
+    double etcd_bytes;
+    double chorad_bytes;
+    double leaf_bytes; /* of the last leaf in etcd */
+    size_t leaf_records;
+    struct doctor_text gap; /* why it does not cover all keys, or "" */
+};
+
 /* About 420 kB. Zeroed memory is an empty cluster. */
 struct doctor_cluster {
     struct doctor_member members[DOCTOR_MEMBERS_MAX];
@@ -138,6 +149,7 @@ struct doctor_cluster {
     uint64_t commit_index; /* read before the members' facts; 0: unknown */
     int64_t hash_revision;
     struct doctor_text no_hashes; /* why HashKV failed; "": it was not called */
+    struct doctor_sample sample;
     /* How the collector connects. The texts are borrowed, and may be NULL. */
     const char *
         etcdctl_variables; /* " NAME=WORD" for each flag that etcdctl needs too */
@@ -180,6 +192,12 @@ bool doctor_details_are_own(const struct doctor_member *member);
 struct doctor_text doctor_read_release(struct bytes page);
 /* The metrics of the facts in their order, then those of the details, then NULL. */
 extern const char *const doctor_metric_names[];
+
+/* Whether the member's database could be too large for its quota in chorad, so that a sample
+ * is needed. */
+bool doctor_needs_sample(const struct doctor_member *member);
+/* Adds a record whose key and value have `bytes` together. */
+void doctor_add_to_sample(struct doctor_sample *sample, size_t bytes);
 
 /* ---- findings ---- */
 

@@ -203,6 +203,7 @@ static void examine_members(struct collector *c)
     }
     if (c->cluster->member_count > 1 || c->cluster->corrupt_alarm)
         probe_hashes(c);
+    probe_sample(c);
 }
 
 /* Examines the endpoints by their metrics alone, after none has returned the

@@ -24,6 +24,7 @@ static const struct rule {
     {"versions", rule_versions, NEEDS_RUNNING},
     {"disk", rule_disk, EACH_MEMBER},
     {"quota", rule_quota, EACH_MEMBER | NEEDS_RUNNING},
+    {"migration", rule_migration, 0},
     {"fragmentation", rule_fragmentation, EACH_MEMBER},
     {"stall", rule_stall, EACH_MEMBER | NEEDS_RUNNING},
     {"lag", rule_lag, EACH_MEMBER | NEEDS_RUNNING},

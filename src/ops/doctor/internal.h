@@ -197,6 +197,9 @@ void rule_disk(struct diagnosis *d);
 void rule_quota(struct diagnosis *d);
 void rule_fragmentation(struct diagnosis *d);
 
+/* migration_rule.c */
+void rule_migration(struct diagnosis *d);
+
 /* host_rules.c */
 void rule_stall(struct diagnosis *d);
 void rule_fsync(struct diagnosis *d);

@@ -1,0 +1,144 @@
+/* Samples the sizes of an etcd member's records. It lists the keys in pages, and reads the
+ * values of evenly spaced ones. All reads are serializable, and their number is bounded. */
+#include "probe.h"
+
+#include "chorad/cluster.h"
+#include "rpc_kv.pb-c.h"
+
+#include <math.h>
+
+#define SAMPLE_KEYS 256
+#define SAMPLE_PAGES_MAX 1024
+/* etcd reads the values of a page too, so its length depends on their average size. */
+#define SAMPLE_PAGE_BYTES 16e6
+#define SAMPLE_PAGE_KEYS_MAX 10000
+
+struct sampler {
+    struct collector *collector;
+    struct probe *probe;
+    struct buf from; /* the first key of the next page */
+    int64_t page_keys;
+    int64_t stride;
+    int64_t listed;
+    int64_t taken;
+    bool more;
+};
+
+static int read_keys(struct sampler *s, Etcdserverpb__RangeRequest *request,
+                     struct arena *arena, Etcdserverpb__RangeResponse **out)
+{
+    const struct client_call call = {
+        .method = "/etcdserverpb.KV/Range",
+        .request = &request->base,
+        .response_type = &etcdserverpb__range_response__descriptor,
+        .timeout_ns = s->collector->connection->timeout_ns,
+        .arena = arena};
+    ProtobufCMessage *response = NULL;
+    int err;
+
+    request->serializable = true;
+    err = client_call(s->probe->client, &call, &response, &s->probe->msg);
+    *out = (Etcdserverpb__RangeResponse *)response;
+    return err;
+}
+
+static int sample_key(struct sampler *s, ProtobufCBinaryData key)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RangeResponse *response;
+    struct arena arena = {0};
+    int err;
+
+    request.key = key;
+    s->taken++;
+    err = read_keys(s, &request, &arena, &response);
+    if (err == 0 && response->n_kvs > 0)
+        doctor_add_to_sample(&s->collector->cluster->sample,
+                             key.len + response->kvs[0]->value.len);
+    arena_close(&arena);
+    return err;
+}
+
+/* The first page has one key, and supplies the number of keys. */
+static void plan_sample(struct sampler *s, int64_t keys)
+{
+    double key_bytes =
+        fmax(s->probe->member->facts[DOCTOR_DB_IN_USE] / (double)keys, 1);
+
+    s->stride = keys > SAMPLE_KEYS ? keys / SAMPLE_KEYS : 1;
+    s->page_keys = (int64_t)fmin(ceil(SAMPLE_PAGE_BYTES / key_bytes),
+                                 SAMPLE_PAGE_KEYS_MAX);
+}
+
+static int sample_page(struct sampler *s, struct arena *arena)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RangeResponse *page;
+    int err;
+
+    request.key = (ProtobufCBinaryData){s->from.len, s->from.data};
+    request.range_end = (ProtobufCBinaryData){1, (uint8_t[]){0}};
+    request.limit = s->page_keys;
+    request.keys_only = true;
+    err = read_keys(s, &request, arena, &page);
+    s->more = err == 0 && page->more && page->n_kvs > 0;
+    if (err < 0 || page->n_kvs == 0)
+        return err;
+    if (s->listed == 0)
+        plan_sample(s, page->count > 0 ? page->count : 1);
+    for (size_t i = 0; i < page->n_kvs && err == 0; i++)
+        if (s->listed++ % s->stride == 0 && s->taken < 2 * (int64_t)SAMPLE_KEYS)
+            err = sample_key(s, page->kvs[i]->key);
+    s->from.len = 0;
+    buf_append(&s->from, page->kvs[page->n_kvs - 1]->key.data,
+               page->kvs[page->n_kvs - 1]->key.len);
+    buf_append(&s->from, "", 1);
+    return err;
+}
+
+static int sample_all_pages(struct sampler *s)
+{
+    int err = 0;
+
+    buf_append(&s->from, "", 1);
+    for (int i = 0; i < SAMPLE_PAGES_MAX && s->more && err == 0; i++) {
+        struct arena arena = {0};
+
+        err = sample_page(s, &arena);
+        arena_close(&arena);
+    }
+    buf_close(&s->from);
+    if (err < 0)
+        return err_wrap(&s->probe->msg, err, "cannot sample the value sizes");
+    if (s->more)
+        return err_set(&s->probe->msg, ERR_TOOBIG,
+                       "too many keys; only the first ones were sampled");
+    if (s->listed == 0)
+        return err_set(&s->probe->msg, ERR_NOTFOUND,
+                       "there is no key to sample");
+    return 0;
+}
+
+/* Without its metrics, only an older version identifies etcd. */
+static bool runs_etcd(const struct probe *probe)
+{
+    return probe->member->error.text[0] == '\0'
+               ? isnan(probe->member->facts[DOCTOR_CONNECTIONS])
+               : strcmp(probe->status->version, CLUSTER_API_VERSION) != 0;
+}
+
+void probe_sample(struct collector *c)
+{
+    struct doctor_sample *sample = &c->cluster->sample;
+    struct sampler s = {.collector = c, .page_keys = 1, .more = true};
+
+    for (struct probe *p = c->probes; p < c->probes + c->probe_count; p++)
+        if (p->member != NULL && runs_etcd(p) &&
+            (s.probe == NULL || p->status->dbsize > s.probe->status->dbsize))
+            s.probe = p;
+    if (s.probe == NULL)
+        return;
+    sample->member = s.probe->member;
+    if (doctor_needs_sample(sample->member) && sample_all_pages(&s) < 0)
+        sample->gap = doctor_text_of(s.probe->msg.text);
+}
