@@ -10,6 +10,7 @@
 struct wal_salvage {
     struct salvage *s;
     struct replay *replay;
+    uint64_t commit; /* of an intact WAL */
     struct errmsg *msg;
 };
 
@@ -74,19 +75,25 @@ static int salvage_readable(struct wal_salvage *w)
 }
 
 /* The commit index is written late, but every entry of the only voter is committed. */
+static int salvage_committed(void *arg, const struct raft_entry *entry,
+                             struct errmsg *msg)
+{
+    struct wal_salvage *w = arg;
+
+    (void)msg;
+    if (w->s->has_other_voters && entry->index > w->commit)
+        return 0;
+    return salvage_entry(w, entry);
+}
+
 static int salvage_contents(struct wal_salvage *w,
                             const struct wal_contents *log)
 {
-    const struct salvage *s = w->s;
-    int err = 0;
+    const struct wal_visit visit = {
+        .after = w->s->index, .entry = salvage_committed, .arg = w};
 
-    for (size_t i = s->index - log->snapshot.index;
-         i < log->entry_count && err == 0; i++) {
-        if (s->has_other_voters && s->index >= log->hard_state.commit)
-            break;
-        err = salvage_entry(w, &log->entries[i]);
-    }
-    return err;
+    w->commit = log->hard_state.commit;
+    return wal_contents_visit(log, &visit, w->msg);
 }
 
 static int salvage_intact_wal(struct wal_salvage *w,
@@ -101,7 +108,7 @@ static int salvage_intact_wal(struct wal_salvage *w,
                       s->db.wal_dir);
         return 0;
     }
-    s->wal_end = log->snapshot.index + log->entry_count;
+    s->wal_end = wal_contents_last(log);
     if (s->index < log->snapshot.index && !s->db.is_file)
         err = salvage_readable(w);
     if (err < 0 ||
@@ -114,9 +121,10 @@ static int salvage_intact_wal(struct wal_salvage *w,
 static int salvage_wal(struct wal_salvage *w)
 {
     struct salvage *s = w->s;
+    const struct wal_options options = {.tail_only = true};
     struct wal_contents log;
     int err = s->db.wal_dir != NULL
-                  ? wal_read(s->db.wal_dir, NULL, &log, &s->wal_problem)
+                  ? wal_read(s->db.wal_dir, &options, &log, &s->wal_problem)
                   : ERR_NOTFOUND;
 
     s->wal = err == ERR_NOTFOUND ? SALVAGE_WAL_ABSENT : SALVAGE_WAL_UNUSABLE;

@@ -146,30 +146,30 @@ static uint64_t term_of(const struct wal_contents *log, uint64_t index)
     return wal_contents_term(log, index);
 }
 
-/* Returns the size of the entries after `index`, which the member applies next. */
-static uint64_t unapplied_bytes(const struct wal_contents *log, uint64_t index)
+static int add_entry_bytes(void *arg, const struct raft_entry *entry,
+                           struct errmsg *msg)
 {
-    uint64_t bytes = 0;
-
-    for (size_t i = 0; i < log->entry_count; i++)
-        if (log->entries[i].index > index)
-            bytes += log->entries[i].len;
-    return bytes;
+    (void)msg;
+    *(uint64_t *)arg += entry->len;
+    return 0;
 }
 
 static int check_converted_size(const struct conversion *c,
                                 const struct snapshot_info *info,
                                 struct errmsg *msg)
 {
-    uint64_t unapplied = unapplied_bytes(c->log, info->index);
+    uint64_t unapplied = 0;
+    const struct wal_visit visit = {
+        .after = info->index, .entry = add_entry_bytes, .arg = &unapplied};
     struct quota_fit fit = {.quota_bytes = c->quota_bytes,
-                            .store_bytes =
-                                store_size(c->store).total + unapplied,
-                            .etcd_bytes = info->bytes + unapplied,
                             .from_chorad = info->by_chorad};
     struct alarms *alarms;
-    int err;
+    int err = wal_contents_visit(c->log, &visit, msg);
 
+    if (err < 0)
+        return err;
+    fit.store_bytes = store_size(c->store).total + unapplied;
+    fit.etcd_bytes = info->bytes + unapplied;
     if (quota_fit_holds(&fit))
         return 0;
     err = alarms_open(c->store, &alarms, msg);

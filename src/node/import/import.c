@@ -151,7 +151,7 @@ static int take_if_newer(struct import *t, const struct found *found,
     if (err < 0)
         return err;
     if (found->store && found->own &&
-        t->own.info.index > t->log.snapshot.index + t->log.entry_count)
+        t->own.info.index > wal_contents_last(&t->log))
         return leftover_refuse(t->config->data_dir, msg);
     if (found->store && found->store_index >= t->log.snapshot.index)
         return 0;
