@@ -96,6 +96,8 @@ func (h *managedHost) launch() {
 	h.t.Cleanup(func() {
 		if !member.Stop(harness.Patience()) || sanitizerReport.MatchString(member.Output()) {
 			h.t.Errorf("%s did not shut down cleanly: %s", h.name, member.Output())
+		} else if h.t.Failed() {
+			h.t.Logf("the log of %s:\n%s", h.name, member.Output())
 		}
 	})
 }

@@ -40,7 +40,10 @@ static int load_authorities(struct context *context, struct bytes pem,
     int err;
 
     if (file[0] == '\0') {
-        (void)X509_STORE_set_default_paths(context->store);
+        /* Parsing the system's CAs takes far longer than a handshake. */
+        if (settings_demand_cert(&context->settings) ||
+            !context->settings.skip_server_verify)
+            (void)X509_STORE_set_default_paths(context->store);
         ERR_clear_error();
         return 0;
     }

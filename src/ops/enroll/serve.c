@@ -17,14 +17,18 @@ static int accept_joiner(const char *dir, struct line_conn *conn,
 {
     char *cert = mem_printf("%s/server.pem", dir);
     char *key = mem_printf("%s/server.key", dir);
-    const struct tls_settings settings = {
-        .cert_file = cert, .key_file = key, .min_version = "TLS1.3"};
+    /* This side verifies no certificate and never dials, so it needs no CAs. */
+    const struct tls_settings settings = {.cert_file = cert,
+                                          .key_file = key,
+                                          .skip_server_verify = true,
+                                          .min_version = "TLS1.3"};
     struct tls *tls;
     int err = tls_open(&settings, clock_wall_s(), &tls, msg);
 
     if (err == 0) {
         conn->session = tls_accept(tls, clock_wall_s());
         tls_close(tls);
+        conn->deadline_ns = clock_mono_ns() + SERVE_TIMEOUT_NS;
         err = line_handshake(conn, msg);
     }
     free(cert);
@@ -72,8 +76,7 @@ static int respond_to_joiner(const char *dir, struct line_conn *conn,
 
 void enroll_serve(const char *dir, int fd)
 {
-    struct line_conn conn = {.fd = fd,
-                             .deadline_ns = clock_mono_ns() + SERVE_TIMEOUT_NS};
+    struct line_conn conn = {.fd = fd};
     struct enroll_request request = {0};
     struct sockaddr_storage address = {0};
     socklen_t len = sizeof(address);
