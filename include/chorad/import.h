@@ -9,8 +9,8 @@
  *
  * The new store is built in a temporary directory and renamed once it is
  * durable, so an interrupted import starts again from scratch. The import reads
- * etcd's files and never changes them, so etcd can reopen the directory until the WAL
- * has a snapshot record after the database's last entry. The database is then renamed,
+ * etcd's files and never changes them, so etcd can reopen the directory while it can
+ * replay the WAL from the database's last entry. The database is then renamed,
  * so that no backup job continues to copy it. */
 #ifndef CHORAD_IMPORT_H
 #define CHORAD_IMPORT_H
@@ -44,8 +44,15 @@ struct import_config {
  * the renames changes nothing. */
 int import_run(const struct import_config *config, struct errmsg *msg);
 
-/* Renames etcd's database if it ends before `wal_start`, the index of the WAL's newest
- * durable snapshot record, and removes an empty one. Call it after import_run, with the
+struct cluster;
+
+/* Returns whether the cluster version lets an etcd before 3.7 start on the directory. That
+ * ignores chorad's snapshot records, and needs only the WAL's segments. Accepts NULL. */
+bool import_allows_older_etcd(const struct cluster *cluster);
+
+/* Renames etcd's database if it ends before `wal_start`, and removes an empty one.
+ * `wal_start` is the index of the WAL's newest durable snapshot record or, for an older
+ * etcd, the index before which segments are purged. Call it after import_run, with the
  * WAL locked. Blocks. Failures are logged, and the next call tries again. */
 void import_retire(const char *data_dir, uint64_t wal_start);
 

@@ -154,6 +154,26 @@ static int add_entry_bytes(void *arg, const struct raft_entry *entry,
     return 0;
 }
 
+/* After a compaction, the data usually grows back into the free pages of etcd's file. No
+ * record takes more than twice as much space in the store. */
+static void warn_of_regrowth(struct quota_fit fit,
+                             const struct snapshot_info *info,
+                             uint64_t converted_bytes)
+{
+    double growth = (double)converted_bytes / (double)(info->used_bytes + 1);
+
+    fit.store_bytes =
+        (uint64_t)((double)info->bytes * (growth < 2 ? growth : 2));
+    if (growth > 1 && !quota_fit_holds(&fit))
+        log_warn(
+            "the data fits the quota now, but may not if it grows back "
+            "to the size that it had in etcd",
+            LOG_U64("quota-bytes", fit.quota_bytes),
+            LOG_U64("needed-quota-bytes", quota_fit_needed(fit.store_bytes)),
+            LOG_STR("remedy", "restart every chorad member with that "
+                              "--quota-backend-bytes"));
+}
+
 static int check_converted_size(const struct conversion *c,
                                 const struct snapshot_info *info,
                                 struct errmsg *msg)
@@ -170,8 +190,10 @@ static int check_converted_size(const struct conversion *c,
         return err;
     fit.store_bytes = store_size(c->store).total + unapplied;
     fit.etcd_bytes = info->bytes + unapplied;
-    if (quota_fit_holds(&fit))
+    if (quota_fit_holds(&fit)) {
+        warn_of_regrowth(fit, info, store_size(c->store).total);
         return 0;
+    }
     err = alarms_open(c->store, &alarms, msg);
     if (err < 0)
         return err;
@@ -229,7 +251,7 @@ int import_convert(const struct database *db, const char *dir,
     int err;
 
     progress_meter_begin(&meter, progress_meter_style(PROGRESS_METER_LOG),
-                         "importing the etcd database");
+                         "converting the etcd database");
     err = snapshot_build(&build, &info, msg);
     progress_meter_end(&meter);
     return err == 0 ? finish_conversion(&c, dir, &info, msg) : err;

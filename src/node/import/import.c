@@ -126,9 +126,10 @@ static int import_database(struct import *t, uint64_t quota_bytes,
                              msg);
     /* The note precedes the store, so that no startup takes the database for foreign. */
     if (err == 0 && t->own.exists)
-        err = import_note_write(
-            t->config->data_dir,
-            t->db.received ? t->own.info.index : info->index, msg);
+        err =
+            import_note_write(t->config->data_dir,
+                              t->db.received ? t->own.info.index : info->index,
+                              t->own.file_bytes, msg);
     if (err == 0)
         err = move_in(t, msg);
     membership_close(&members);
@@ -138,6 +139,29 @@ static int import_database(struct import *t, uint64_t quota_bytes,
         log_info("imported the etcd database", LOG_STR("path", t->db.path),
                  LOG_NS("took", clock_mono_ns() - began));
     return err;
+}
+
+/* etcd has continued its database, and the store is about to replay the same entries. A
+ * trial conversion shows whether they fit the quota. The store is kept, because nothing
+ * proves that the file has all of its data, so a failed trial does not matter either. */
+static int check_continued_database(struct import *t, struct errmsg *msg)
+{
+    struct database db;
+    int err = import_db_open(&db, t->config, true, &t->log, msg);
+
+    if (err == 0) {
+        err = file_remove_tree(t->tmp.text, msg);
+        if (err == 0)
+            err = import_convert(&db, t->tmp.text, &t->log, NULL,
+                                 t->config->quota_bytes, msg);
+        (void)file_remove_tree(t->tmp.text, NULL);
+    }
+    import_db_close(&db);
+    if (err == 0 || err == ERR_NO_SPACE || err == ERR_BUSY)
+        return err;
+    log_warn("failed to check that etcd's data fits the quota",
+             LOG_STR("error", msg->text));
+    return 0;
 }
 
 /* Imports a database unless an existing store reaches the start of the WAL. A
@@ -154,11 +178,11 @@ static int take_if_newer(struct import *t, const struct found *found,
         t->own.info.index > wal_contents_last(&t->log))
         return leftover_refuse(t->config->data_dir, msg);
     if (found->store && found->store_index >= t->log.snapshot.index)
-        return 0;
+        return found->own ? check_continued_database(t, msg) : 0;
     err = import_db_open(&t->db, t->config, found->own, &t->log, msg);
     if (err < 0)
         return err;
-    /* A member checks the quota before it accepts a snapshot from its leader. */
+    /* A running member accepts its leader's snapshot at any size. */
     return import_database(
         t, found->store && t->db.received ? 0 : t->config->quota_bytes, msg);
 }
@@ -195,7 +219,7 @@ static int inspect_directory(struct import *t, struct found *found,
     found->received = import_db_received(config);
     if (found->store && (found->own || found->received)) {
         err = store_index(t->kv.text, &found->store_index, msg);
-        if (err == 0 && leftover_is_foreign(&t->own, found->store_index))
+        if (err == 0 && leftover_is_foreign(&t->own))
             return leftover_refuse(config->data_dir, msg);
         found->own = t->own.info.index > found->store_index;
     } else if (found->own) {

@@ -18,8 +18,6 @@
 #include "chorad/snapshot.h"
 #include "chorad/wal.h"
 
-#include <time.h>
-
 /* ---- database.c ---- */
 
 struct database {
@@ -106,15 +104,15 @@ int import_convert(const struct database *db, const char *dir,
 /* The record of the etcd database that belongs to this directory. */
 struct import_note {
     bool exists;
-    bool in_readme; /* only there, as earlier releases left it */
-    uint64_t index; /* of the database's last entry */
-    struct timespec written;
+    uint64_t index;      /* of the database's last entry */
+    uint64_t file_bytes; /* 0: not recorded */
 };
 
 int import_note_read(const char *data_dir, struct import_note *note,
                      struct errmsg *msg);
-/* Durably records that etcd's database ends at `index`. */
-int import_note_write(const char *data_dir, uint64_t index, struct errmsg *msg);
+/* Durably records that etcd's database ends at `index`, and the size of its file. */
+int import_note_write(const char *data_dir, uint64_t index, uint64_t file_bytes,
+                      struct errmsg *msg);
 /* Removes the record, and makes README.chorad describe the renamed database. */
 int import_note_end(const char *data_dir, struct errmsg *msg);
 /* Writes README.chorad. A failure only logs a warning. */
@@ -128,16 +126,16 @@ struct leftover {
     bool exists;
     bool is_empty;
     bool is_readable;
-    bool is_snapshot; /* it has a checksum, and is newer than the note */
+    bool is_snapshot; /* it has a checksum, and the note is of another file */
+    uint64_t file_bytes;
     struct snapshot_info info; /* zeroed unless it is readable */
     struct import_note note;
 };
 
 int leftover_read(const char *data_dir, struct leftover *db,
                   struct errmsg *msg);
-/* Returns whether the file cannot be a database that etcd has left beside a store that
- * ends at `store_index`. */
-bool leftover_is_foreign(const struct leftover *db, uint64_t store_index);
+/* Returns whether the file is a saved snapshot, or older than the imported database. */
+bool leftover_is_foreign(const struct leftover *db);
 /* Returns ERR_EXISTS, with the error for such a file. */
 int leftover_refuse(const char *data_dir, struct errmsg *msg);
 /* Updates the note and README.chorad for a file that is not foreign. */

@@ -3,21 +3,30 @@
  *   etcd's own  It was imported, and etcd may have continued it since. It keeps its name
  *               while etcd can reopen the directory, and is then renamed.
  *   empty       etcd and etcdutl create one if there is none. It is removed.
- *   foreign     An operator may have copied it there to restore it. Startup fails, and the
- *               file is never touched. etcd before 3.7 can leave a partly replayed
- *               database that looks the same. */
+ *   foreign     A saved snapshot, or a database that is older than the imported one. An
+ *               operator may have copied it there to restore it. Startup fails, and the
+ *               file is never touched.
+ *
+ * Any other file counts as etcd's own, with a warning: its note may be lost, or an etcd
+ * before 3.7 may have created it in a failed startup. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-static bool is_later(struct timespec a, struct timespec b)
+#define STALE_NAMES_MAX 100
+
+/* etcd can run on a saved snapshot, which keeps its checksum until the file grows. */
+static bool is_noted_file(const struct leftover *db)
 {
-    return a.tv_sec != b.tv_sec ? a.tv_sec > b.tv_sec : a.tv_nsec > b.tv_nsec;
+    return db->note.exists &&
+           (db->note.file_bytes > 0 ? db->note.file_bytes == db->file_bytes
+                                    : db->note.index == db->info.index);
 }
 
 static void read_leftover_content(const char *path, struct leftover *db)
@@ -50,24 +59,18 @@ int leftover_read(const char *data_dir, struct leftover *db, struct errmsg *msg)
     if (!S_ISREG(st.st_mode))
         return 0;
     db->is_empty = st.st_size == 0;
-    /* Only a saved snapshot has a checksum, but such a file may have been imported too. */
-    db->is_snapshot =
-        snapshot_has_sum((uint64_t)st.st_size) &&
-        (!db->note.exists || is_later(st.st_ctim, db->note.written));
+    db->file_bytes = (uint64_t)st.st_size;
     read_leftover_content(path.text, db);
+    db->is_snapshot = snapshot_has_sum(db->file_bytes) && !is_noted_file(db);
     return 0;
 }
 
-/* etcd only advances its database. Without a note it has started from an empty one, and
- * has replayed the whole WAL. */
-bool leftover_is_foreign(const struct leftover *db, uint64_t store_index)
+/* etcd only advances its database. */
+bool leftover_is_foreign(const struct leftover *db)
 {
-    if (!db->exists || db->is_empty)
-        return false;
-    if (!db->is_readable)
-        return db->is_snapshot || !db->note.exists;
-    return db->is_snapshot ||
-           db->info.index < (db->note.exists ? db->note.index : store_index);
+    return !db->is_empty &&
+           (db->is_snapshot ||
+            (db->is_readable && db->info.index < db->note.index));
 }
 
 int leftover_refuse(const char *data_dir, struct errmsg *msg)
@@ -92,15 +95,16 @@ void leftover_accept(const struct import_config *config,
     if (!db->exists || db->is_empty)
         return;
     if (!imported && (changed || !db->is_readable))
-        log_warn("etcd's database has changed since the import; chorad uses "
-                 "only its own store and the WAL",
+        log_warn("etcd's database has changed since the import, or the record "
+                 "of it is missing; chorad uses only its own store and the WAL",
                  LOG_STR("path", path.text),
                  LOG_STR("remedy", "if you copied the file there to restore "
                                    "it, use `chorad snapshot restore`"));
     if (!db->is_readable)
         return;
-    if ((changed || db->note.in_readme) &&
-        import_note_write(config->data_dir, db->info.index, &msg) < 0)
+    if ((changed || db->note.file_bytes != db->file_bytes) &&
+        import_note_write(config->data_dir, db->info.index, db->file_bytes,
+                          &msg) < 0)
         log_warn("failed to record the state of etcd's database",
                  LOG_STR("error", msg.text));
     if (imported || changed ||
@@ -108,12 +112,20 @@ void leftover_accept(const struct import_config *config,
         import_write_readme(config, &db->info);
 }
 
+/* Keeps the files of earlier renames. */
 static int rename_leftover(const char *data_dir, struct errmsg *msg)
 {
     struct data_path from = data_path(data_dir, DATA_ETCD_DB);
     struct data_path to = data_path(data_dir, DATA_ETCD_DB_STALE);
-    int err = file_rename_durably(from.text, to.text, msg);
+    int err;
 
+    for (int i = 1; i < STALE_NAMES_MAX && file_exists(to.text); i++) {
+        char *name = mem_printf(DATA_ETCD_DB_STALE ".%d", i);
+
+        to = data_path(data_dir, name);
+        free(name);
+    }
+    err = file_rename_durably(from.text, to.text, msg);
     if (err == 0)
         log_warn("renamed etcd's database, which is out of date and can be "
                  "deleted; etcd can no longer start on this directory",
@@ -144,6 +156,16 @@ static bool is_due_for_rename(const char *data_dir, const struct leftover *db,
            (!db->is_readable || db->info.index == db->note.index) &&
            db->note.index < wal_start &&
            !import_db_received_at(data_dir, wal_start);
+}
+
+bool import_allows_older_etcd(const struct cluster *cluster)
+{
+    const char *text = cluster != NULL ? cluster_version(cluster) : NULL;
+    struct cluster_semver version;
+
+    return text == NULL || cluster_semver_read(text, &version) < 0 ||
+           cluster_semver_compare(version, (struct cluster_semver){3, 7, 0}) <
+               0;
 }
 
 /* The note is removed last, so the next call completes an interrupted one. */
@@ -177,6 +199,6 @@ void import_warn_if_frozen(const char *data_dir)
                  LOG_STR("path", path.text),
                  LOG_STR("remedy",
                          "take backups with `etcdctl snapshot save`; delete "
-                         "the file unless you may start etcd 3.7 on this "
+                         "the file unless you may start etcd on this "
                          "directory again"));
 }

@@ -29,12 +29,14 @@ static const char imported_readme[] =
     "  member/snap/db  etcd's database (storage version %s), unchanged:\n"
     "                  " INDEX_PHRASE "%" PRIu64
     " of the WAL\n\n" BACKUP_AND_EXPORT
-    "Do not start etcd on this directory: its database is out of date.\n"
-    "While the WAL still contains entry %" PRIu64 ", etcd 3.7 can replay\n"
-    "the later writes. chorad releases that part of the WAL after about\n"
-    "--snapshot-count entries, and renames the database to db.stale. etcd\n"
-    "then exits with \"failed to find database snapshot file\". Older\n"
-    "versions of etcd refuse to start once the cluster version is 3.7.\n";
+    "etcd can also start on this directory while it can replay the writes\n"
+    "after entry %" PRIu64 " from the WAL:\n\n"
+    "  etcd 3.7    for about --snapshot-count entries\n"
+    "  older etcd  until the cluster version changes, which it does when the\n"
+    "              last such member leaves, or until chorad removes that part\n"
+    "              of the WAL or receives a snapshot from its leader\n\n"
+    "Later, chorad renames the database to db.stale. etcd then exits with an\n"
+    "error such as \"failed to find database snapshot file\".\n";
 
 static const char retired_readme[] =
     "This data directory belongs to chorad, which imported it from etcd.\n\n"
@@ -49,6 +51,7 @@ static int read_note_file(const char *path, struct import_note *note,
 {
     struct buf text = {0};
     const char *phrase;
+    char *rest;
     struct stat st;
     int err;
 
@@ -57,11 +60,11 @@ static int read_note_file(const char *path, struct import_note *note,
     err = file_read(path, NOTE_BYTES_MAX, &text, msg);
     buf_append(&text, "", 1);
     phrase = strstr((const char *)text.data, INDEX_PHRASE);
-    if (phrase != NULL)
-        *note = (struct import_note){
-            .exists = true,
-            .index = strtoull(phrase + strlen(INDEX_PHRASE), NULL, 10),
-            .written = st.st_mtim};
+    if (phrase != NULL) {
+        note->exists = true;
+        note->index = strtoull(phrase + strlen(INDEX_PHRASE), &rest, 10);
+        note->file_bytes = *rest == ',' ? strtoull(rest + 1, NULL, 10) : 0;
+    }
     buf_close(&text);
     return err == ERR_TOOBIG ? 0 : err;
 }
@@ -75,9 +78,7 @@ int import_note_read(const char *data_dir, struct import_note *note,
     err = read_note_file(data_path(data_dir, DATA_IMPORTED).text, note, msg);
     if (err < 0 || note->exists)
         return err;
-    err = read_note_file(data_path(data_dir, DATA_README).text, note, msg);
-    note->in_readme = note->exists;
-    return err;
+    return read_note_file(data_path(data_dir, DATA_README).text, note, msg);
 }
 
 static int write_note_file(const char *data_dir, const char *name, char *text,
@@ -90,11 +91,14 @@ static int write_note_file(const char *data_dir, const char *name, char *text,
     return err;
 }
 
-int import_note_write(const char *data_dir, uint64_t index, struct errmsg *msg)
+int import_note_write(const char *data_dir, uint64_t index, uint64_t file_bytes,
+                      struct errmsg *msg)
 {
-    return write_note_file(
-        data_dir, DATA_IMPORTED,
-        mem_printf("snap/db: " INDEX_PHRASE "%" PRIu64 "\n", index), msg);
+    return write_note_file(data_dir, DATA_IMPORTED,
+                           mem_printf("snap/db: " INDEX_PHRASE "%" PRIu64
+                                      ", %" PRIu64 " bytes\n",
+                                      index, file_bytes),
+                           msg);
 }
 
 int import_note_end(const char *data_dir, struct errmsg *msg)

@@ -20,6 +20,7 @@ struct purge {
     struct node_work work;
     struct snapshotter *snapshotter;
     uint64_t index;
+    bool allows_older_etcd;
 };
 
 /* Removes received images with an index below `before`, which a crash has left
@@ -56,7 +57,10 @@ static void purge(struct node_work *work)
         log_warn("failed to remove old WAL segments",
                  LOG_STR("error", msg.text));
     purge_images(p->snapshotter, p->index);
-    import_retire(p->snapshotter->config->data_dir, p->index);
+    import_retire(p->snapshotter->config->data_dir,
+                  p->allows_older_etcd
+                      ? wal_purged_before(p->snapshotter->engine->wal)
+                      : p->index);
 }
 
 static void purged(struct node_work *work)
@@ -71,6 +75,8 @@ void snapshotter_release_log(struct snapshotter *snapshotter, uint64_t index)
     wal_release(snapshotter->engine->wal, index);
     p->snapshotter = snapshotter;
     p->index = index;
+    p->allows_older_etcd =
+        import_allows_older_etcd(snapshotter->domain->cluster);
     p->work.queue = NODE_QUEUE_CLEANUP;
     p->work.run = purge;
     p->work.done = purged;

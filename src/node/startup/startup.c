@@ -275,7 +275,10 @@ int startup_run(struct startup *startup, struct cluster_start *start,
     if (err == 0)
         err = decide_until_done(&boot, msg);
     if (err == 0)
-        import_retire(config->data_dir, startup->snapshotter->index);
+        import_retire(config->data_dir,
+                      import_allows_older_etcd(startup->domain->cluster)
+                          ? 0
+                          : startup->snapshotter->index);
     wal_contents_close(&boot.log);
     cluster_start_close(&boot.saved);
     cluster_list_close(&boot.report.members);

@@ -83,6 +83,7 @@ static int fill_builder(struct build *b, const struct snapshot_build *config)
         return err;
     if (err < 0)
         return err_wrap(b->msg, err, "%s", config->file.name);
+    b->info->used_bytes = b->source.read;
     err = store_builder_finish(b->builder, b->msg);
     return err == 0 ? pace_end(&b->pace) : err;
 }

@@ -680,6 +680,79 @@ static void a_store_beyond_the_quota(void **state)
     take(d);
 }
 
+static void remove_file(const struct dirs *d, const char *name)
+{
+    char *path = in(d, name);
+
+    assert_int_equal(unlink(path), 0);
+    free(path);
+}
+
+static void a_continued_database_beyond_the_quota(void **state)
+{
+    struct dirs *d = *state;
+
+    make_log(d, 4, 8);
+    make_database(d, "member/snap/db", 6, "3.7.0");
+    take(d);
+    d->config.quota_bytes = 4096;
+    take(d);
+    make_database(d, "member/snap/db", 8, "3.7.0");
+    assert_int_equal(import_run(&d->config, &d->msg), ERR_NO_SPACE);
+    assert_false(has_file(d, "member/kv.tmp"));
+    d->config.quota_bytes = 1048576;
+    take(d);
+    assert_int_equal(look(d).index, 6);
+}
+
+/* An earlier release's README.chorad is lost, or an old etcd has created the file. */
+static void a_database_without_a_note(void **state)
+{
+    struct dirs *d = *state;
+
+    make_log(d, 4, 8);
+    make_database(d, "member/snap/db", 6, "3.7.0");
+    take(d);
+    import_retire(d->root, 7);
+    remove_file(d, "README.chorad");
+    make_database(d, "member/snap/db", 2, NULL);
+    take(d);
+    assert_int_equal(look(d).index, 6);
+    import_retire(d->root, 7);
+    assert_false(has_file(d, "member/snap/db"));
+    assert_true(has_file(d, "member/snap/db.stale"));
+    assert_true(has_file(d, "member/snap/db.stale.1"));
+}
+
+static void make_saved_snapshot(struct dirs *d, uint64_t index)
+{
+    char *path = in(d, "member/snap/db");
+    struct stat st;
+
+    make_database(d, "member/snap/db", index, "3.7.0");
+    assert_int_equal(stat(path, &st), 0);
+    assert_int_equal(truncate(path, st.st_size + 32), 0);
+    free(path);
+}
+
+static void a_copy_of_an_imported_snapshot(void **state)
+{
+    struct dirs *d = *state;
+
+    make_log(d, 4, 8);
+    make_saved_snapshot(d, 6);
+    take(d);
+    make_saved_snapshot(d, 6);
+    take(d);
+    /* An earlier release has recorded only the index. */
+    remove_file(d, "member/imported");
+    take(d);
+    make_database(d, "member/snap/db", 6, "3.7.0");
+    take(d);
+    make_saved_snapshot(d, 6);
+    assert_int_equal(import_run(&d->config, &d->msg), ERR_EXISTS);
+}
+
 static char *digest(const struct dirs *d, const char *name)
 {
     char *path = in(d, name);
@@ -753,6 +826,9 @@ int main(void)
         TEST(renamed_once_etcd_cannot_continue),
         TEST(a_replaced_database_is_refused),
         TEST(a_store_beyond_the_quota),
+        TEST(a_continued_database_beyond_the_quota),
+        TEST(a_database_without_a_note),
+        TEST(a_copy_of_an_imported_snapshot),
         TEST(etcds_files_stay_as_they_are),
     };
 
