@@ -14,8 +14,18 @@ static int check_image(void *arg, struct errmsg *msg)
 {
     struct snapshot_restore *r = arg;
     const struct options *o = r->options;
+    bool is_empty = false;
     int err = bbolt_file_open(&r->image, o->args[0], msg);
 
+    /* The snapshot of a cluster without keys still has its members. Damage is reported
+     * later. */
+    if (err == 0)
+        (void)snapshot_is_empty(&r->image.file, &is_empty, NULL);
+    if (is_empty)
+        return err_set(msg, ERR_INVALID,
+                       "%s is an empty database that no cluster has used, not "
+                       "a backup. Use a snapshot from `etcdctl snapshot save`",
+                       o->args[0]);
     /* --skip-hash-check allows a copy of etcd's own database file, which has no
      * trailing checksum. */
     if (err < 0 || o->skip_hash_check)
