@@ -128,6 +128,7 @@ enum doctor_auth {
 struct doctor_sample {
     const struct doctor_member
         *member; /* the largest etcd member; NULL: there is none */
+    size_t records;
     double etcd_bytes;
     double chorad_bytes;
     double leaf_bytes; /* of the last leaf in etcd */

@@ -194,6 +194,8 @@ void rule_corrupt_alarm(struct diagnosis *d);
 /* space_rules.c */
 void rule_nospace_alarm(struct diagnosis *d);
 void rule_disk(struct diagnosis *d);
+/* Returns the quota to recommend to a member with these facts, or -1 for no quota. */
+double space_raised_quota(const struct diagnosis *d, const double *facts);
 void rule_quota(struct diagnosis *d);
 void rule_fragmentation(struct diagnosis *d);
 

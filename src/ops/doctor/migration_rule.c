@@ -12,6 +12,8 @@
 #define MODEL_RECORD_BYTES 33.0
 /* No record takes more than twice as much space in chorad. */
 #define GROWTH_MAX 2.0
+/* The largest measured growth. */
+#define GROWTH_UNSAMPLED (4.0 / 3)
 
 static double whole_pages(double bytes)
 {
@@ -49,6 +51,7 @@ static double bytes_in_lmdb(double record)
 
 void doctor_add_to_sample(struct doctor_sample *sample, size_t bytes)
 {
+    sample->records++;
     add_to_bbolt(sample, (double)bytes + MODEL_RECORD_BYTES);
     sample->chorad_bytes += bytes_in_lmdb((double)bytes + MODEL_RECORD_BYTES);
 }
@@ -82,21 +85,32 @@ static void report_growth(struct diagnosis *d, double growth)
 
     finding.problem = diagnosis_format(
         d,
-        "etcd's database of %s would take about %s in chorad, which is too "
+        "etcd's database of %s may take about %s in chorad, which is too "
         "much for the %s quota.",
         diagnosis_size(d, size), diagnosis_size(d, size * growth),
         diagnosis_size(d, d->member->facts[DOCTOR_QUOTA]));
     finding.remedy = diagnosis_format(
-        d, "Start every chorad member with --quota-backend-bytes=%.0f or more.",
-        (double)quota_fit_needed(whole_bytes(size * growth)));
+        d, "Start every chorad member with --quota-backend-bytes=%.0f.",
+        space_raised_quota(d, d->member->facts));
     diagnosis_report(d, finding);
+}
+
+/* The sample covers only the current values. The rest of the used space is history, whose
+ * values may have any size. */
+static double estimate_growth(const struct doctor_sample *sample)
+{
+    const double *facts = sample->member->facts;
+    double growth = sample->chorad_bytes / sample->etcd_bytes;
+    double current =
+        facts[DOCTOR_KEYS] * sample->etcd_bytes / (double)sample->records;
+    double history = fmax(1 - current / facts[DOCTOR_DB_IN_USE], 0);
+
+    return growth + history * fmax(GROWTH_UNSAMPLED - growth, 0);
 }
 
 void rule_migration(struct diagnosis *d)
 {
     const struct doctor_sample *sample = &d->cluster->sample;
-    double growth =
-        sample->etcd_bytes > 0 ? sample->chorad_bytes / sample->etcd_bytes : 1;
 
     d->member = sample->member;
     if (d->member == NULL || !diagnosis_knows(d, DOCTOR_QUOTA) ||
@@ -104,6 +118,7 @@ void rule_migration(struct diagnosis *d)
         return;
     if (sample->gap.text[0] != '\0')
         diagnosis_fail(d, sample->gap.text);
-    if (sample->etcd_bytes > 0 && !fits_after_growth(d->member, growth))
-        report_growth(d, growth);
+    if (sample->records > 0 &&
+        !fits_after_growth(d->member, estimate_growth(sample)))
+        report_growth(d, estimate_growth(sample));
 }

@@ -56,7 +56,7 @@ static bool has_history(const double *facts)
 /* Returns the quota to recommend, or -1 for no quota. It is never below another
  * member's quota, because that member may be the first one in a rolling
  * change. */
-static double raised_quota(const struct diagnosis *d, const double *facts)
+double space_raised_quota(const struct diagnosis *d, const double *facts)
 {
     double raised = 2 * fmax(facts[DOCTOR_DB_SIZE], facts[DOCTOR_QUOTA]);
 
@@ -83,7 +83,8 @@ static struct finding with_quota_remedy(struct diagnosis *d,
     const char *defrag = alarm && !d->cluster->corrupt_alarm
                              ? "etcdctl defrag && etcdctl alarm disarm"
                              : "etcdctl defrag";
-    const char *quota = diagnosis_format(d, "%.0f", raised_quota(d, facts));
+    const char *quota =
+        diagnosis_format(d, "%.0f", space_raised_quota(d, facts));
     bool compacts_itself =
         diagnosis_setting(d, member, "auto-compaction-retention") != NULL &&
         !diagnosis_setting_is(d, member, "auto-compaction-retention", "0");
@@ -168,8 +169,13 @@ void rule_quota(struct diagnosis *d)
         size <= QUOTA_WARNING * quota)
         return;
     finding.problem = diagnosis_format(
-        d, "The database takes %s, which is %.0f%% of the %s quota.",
-        diagnosis_size(d, size), 100 * size / quota, diagnosis_size(d, quota));
+        d, "The database takes %s, which is %.0f%% of the %s quota.%s",
+        diagnosis_size(d, size), 100 * size / quota, diagnosis_size(d, quota),
+        size > quota && d->cluster->sample.member != NULL &&
+                !d->cluster->nospace_alarm
+            ? " Writes can stop at any time, at the latest when the last etcd "
+              "member leaves."
+            : "");
     diagnosis_report(d, with_quota_remedy(d, finding, d->member));
 }
 
