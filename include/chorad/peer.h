@@ -214,6 +214,8 @@ uint64_t peers_dialed_since(const struct peers *peers, uint64_t id);
 bool peers_has_dialed(const struct peers *peers, uint64_t id);
 /* Returns whether chorad responded to the last stream that was opened to the member. */
 bool peers_runs_chorad(const struct peers *peers, uint64_t id);
+/* The same for etcd. Both are false before the first response. */
+bool peers_runs_etcd(const struct peers *peers, uint64_t id);
 
 /* The x of the etcd version 3.x that the member last reported; 0 if it has not been in
  * contact since startup. */

@@ -27,6 +27,7 @@ struct maintenance {
         *quota_check; /* allocated when the store first is full */
     /* The free space of a quorum at the latest check, or 0. Any thread may read it. */
     _Atomic uint64_t quorum_room_bytes;
+    uint64_t beside_etcd_warn_ns;
 
     struct corrupt_check *corrupt_check; /* in progress, or NULL */
     struct corrupt_check *compact_check;

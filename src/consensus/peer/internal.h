@@ -180,7 +180,8 @@ struct peer {
     unsigned signs_of_life;
     /* The etcd minor version that it last reported; 0: unknown. */
     unsigned minor_version;
-    bool runs_chorad;      /* see peers_runs_chorad */
+    bool runs_chorad; /* see peers_runs_chorad */
+    bool runs_etcd;
     struct conn_pool pool; /* for calls, which are mostly made for clients */
     /* For the pipeline and probes, so that they never wait for calls. */
     struct conn_pool raft_pool;

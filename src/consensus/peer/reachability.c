@@ -88,6 +88,13 @@ bool peers_runs_chorad(const struct peers *peers, uint64_t id)
     return peer != NULL && peer->runs_chorad;
 }
 
+bool peers_runs_etcd(const struct peers *peers, uint64_t id)
+{
+    const struct peer *peer = peers_find_member(peers, id);
+
+    return peer != NULL && peer->runs_etcd;
+}
+
 uint64_t peers_dialed_since(const struct peers *peers, uint64_t id)
 {
     const struct peer *peer = peers_find_member(peers, id);

@@ -186,6 +186,7 @@ static int on_stream_head(void *arg)
     net_timer_stop(&peer->peers->net, &reader->attempt);
     peer->runs_chorad =
         wire_parse_id(http1_value(&reader->reader, WIRE_ORIGIN), &origin);
+    peer->runs_etcd = !peer->runs_chorad;
     reader->direct = peer->runs_chorad && origin != 0 &&
                      origin == conn_origin(reader->conn, true);
     peer->minor_version = wire_minor_version(&reader->reader);

@@ -45,6 +45,7 @@ void maintenance_check(struct maintenance *maintenance, uint64_t now_ns)
     maintenance_check_corruption(maintenance, now_ns);
     maintenance_disarm_removed(maintenance);
     maintenance_check_quota(maintenance, now_ns);
+    maintenance_warn_beside_etcd(maintenance, now_ns);
     maintenance_auto_compact(maintenance, now_ns);
     maintenance_auto_defrag(maintenance, now_ns);
 }

@@ -92,14 +92,15 @@ static void continue_over_quota(struct quota_check *q)
     uint64_t now_ns = clock_mono_ns();
 
     q->due_ns = now_ns + VERDICT_NS;
-    if (log_rate_is_due(&q->warn_ns, now_ns, WARN_EVERY_NS))
+    /* maintenance_warn_beside_etcd covers the other case. */
+    if (!q->facts.beside_etcd &&
+        log_rate_is_due(&q->warn_ns, now_ns, WARN_EVERY_NS))
         log_warn("this member's database has reached the quota, but a quorum "
                  "has free space; raising no alarm",
                  LOG_U64("size-bytes", store_size(domain->store).total),
                  LOG_U64("quota-bytes", domain->quota_bytes),
                  LOG_STR("remedy", "check this member's disk, then run "
-                                   "`etcdctl defrag` on it; beside etcd "
-                                   "members, raise --quota-backend-bytes"));
+                                   "`etcdctl defrag` on it"));
     end_quota_round(q, 0);
 }
 
@@ -130,6 +131,7 @@ static void on_size_poll_ended(struct ask_all *ask)
     q->facts.n_sizes = q->sizes.len / sizeof(uint64_t);
     q->facts.is_stuck =
         mvcc_compaction_failed(domain->mvcc) && !domain_has_room(domain, 1);
+    q->facts.beside_etcd |= maintenance_is_beside_etcd(maintenance);
     verdict = quota_decide(&q->facts);
     buf_close(&q->sizes);
     atomic_store(&maintenance->quorum_room_bytes, verdict.room_bytes);
@@ -150,16 +152,15 @@ static void on_size_poll_ended(struct ask_all *ask)
 
 /* ---- polling the other voters ---- */
 
-/* etcd does not serve GET /chorad/status, and a proxy may refuse it. etcd raises the alarm
- * at its own quota, and needs at least half as much space for the same data. Assuming that
- * half keeps a migration from stopping writes, and still bounds this member's store. */
+/* etcd does not serve GET /chorad/status, and a proxy may refuse it. An etcd member has the
+ * same data as this one. */
 static uint64_t assumed_size(const struct maintenance *maintenance, uint64_t id)
 {
     const struct peers *peers = maintenance->members->remote.peers;
 
     return peers == NULL || peers_runs_chorad(peers, id)
                ? QUOTA_SIZE_UNKNOWN
-               : store_size(maintenance->domain->store).total / 2;
+               : store_size(maintenance->domain->store).total;
 }
 
 static void on_size_status(struct ask_all *ask, uint64_t id, int err,
@@ -169,11 +170,14 @@ static void on_size_status(struct ask_all *ask, uint64_t id, int err,
     const uint64_t assumed = assumed_size(q->maintenance, id);
     struct member_status status = {0};
 
-    if (err == 0 && code >= 400 && code < 500)
+    if (err == 0 && code >= 400 && code < 500) {
+        /* After a restart, this can precede the first stream to that member. */
+        q->facts.beside_etcd |= assumed != QUOTA_SIZE_UNKNOWN;
         buf_append(&q->sizes, &assumed, sizeof(assumed));
-    else if (err == 0 && code == 200 &&
-             member_status_decode(body, &status) == 0 && !status.repairing)
+    } else if (err == 0 && code == 200 &&
+               member_status_decode(body, &status) == 0 && !status.repairing) {
         buf_append(&q->sizes, &status.db_size, sizeof(status.db_size));
+    }
     member_status_close(&status);
 }
 

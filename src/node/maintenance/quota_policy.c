@@ -19,11 +19,17 @@ static uint64_t size_reached_by(const struct quota_facts *facts, size_t count)
 
 /* The others are measured against this member's quota, so the smallest quota limits the
  * cluster, as in etcd. They count as full from 90 % on, because the sizes of healthy
- * members differ a little. */
+ * members differ a little.
+ *
+ * etcd enforces its own quota, and needs at least half as much space for the same data.
+ * Halving the sizes beside it keeps a migration from stopping writes, and still bounds
+ * the stores. */
 static uint64_t room_of(const struct quota_facts *facts, uint64_t size)
 {
     uint64_t usable = facts->quota_bytes - facts->quota_bytes / 10;
 
+    if (facts->beside_etcd)
+        size /= 2;
     return size < usable ? usable - size : 0;
 }
 

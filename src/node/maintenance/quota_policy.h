@@ -14,6 +14,7 @@ struct quota_facts {
     uint64_t cost;        /* of the write */
     size_t voters;
     bool is_voter;
+    bool beside_etcd; /* a voter runs etcd */
     /* The database sizes of the other voters that have responded. */
     const uint64_t *sizes;
     size_t n_sizes;

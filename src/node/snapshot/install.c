@@ -23,7 +23,6 @@
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
-#include "chorad/quota_fit.h"
 #include "chorad/snapshot.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -169,10 +168,6 @@ static void install_closed(struct node_work *work)
 {
     struct install *in = container_of(work, struct install, work);
 
-    /* The member exits only now, so that it leaves no copy of the data behind. */
-    if (in->err == ERR_NO_SPACE)
-        engine_fail(in->snapshotter->engine, "receiving a snapshot",
-                    in->msg.text);
     if (in->snapshotter->install == in)
         in->snapshotter->install = NULL;
     free_install(in);
@@ -217,25 +212,6 @@ static void refuse_image(struct install *in)
                       "failed to receive snapshot\n");
 }
 
-/* Stops the member if a snapshot from etcd does not fit the quota. Raft has not seen the
- * snapshot, so the directory is as it was. A member that has run before needs no margin,
- * and accepts a store that is no larger than its own. */
-static int check_image_size(struct install *in)
-{
-    struct snapshotter *snapshotter = in->snapshotter;
-    const struct domain *domain = snapshotter->domain;
-    struct quota_fit fit = {
-        .quota_bytes = domain->quota_bytes,
-        .store_bytes = store_size(in->made.store).total,
-        .etcd_bytes = domain_is_joining(domain) ? in->info.bytes : 0,
-        .has_alarm = alarms_active(in->made.alarms, ALARM_NOSPACE)};
-
-    if (in->info.by_chorad ||
-        fit.store_bytes <= store_size(domain->store).total)
-        return 0;
-    return quota_fit_check(&fit, &in->msg);
-}
-
 static void install_prepared(struct node_work *work)
 {
     struct install *in = container_of(work, struct install, work);
@@ -243,12 +219,6 @@ static void install_prepared(struct node_work *work)
 
     if (in->err < 0) {
         refuse_image(in);
-        clean_up_install(in);
-        return;
-    }
-    in->err = check_image_size(in);
-    if (in->err < 0) {
-        respond_to_sender(in, 500, "the snapshot exceeds the quota\n");
         clean_up_install(in);
         return;
     }

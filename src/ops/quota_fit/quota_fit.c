@@ -17,7 +17,7 @@ bool quota_fit_holds(const struct quota_fit *fit)
         return true;
     if (fit->from_chorad)
         return fit->store_bytes < quota + quota / 10;
-    if (fit->etcd_bytes > 0 && fit->etcd_bytes < quota)
+    if (fit->etcd_bytes < quota)
         margin = (quota - fit->etcd_bytes) / 2;
     if (margin > quota / 10)
         margin = quota / 10;
@@ -38,9 +38,11 @@ int quota_fit_check(const struct quota_fit *fit, struct errmsg *msg)
 
     if (quota_fit_holds(fit))
         return 0;
-    if (fit->has_alarm) {
-        log_warn("the data does not fit the quota; continuing, because the "
-                 "NOSPACE alarm is already active",
+    if (fit->has_alarm || fit->in_quorum) {
+        log_warn("the quota is too small for the data; continuing",
+                 LOG_STR("reason", fit->has_alarm
+                                       ? "the NOSPACE alarm is already active"
+                                       : "the quorum needs this member"),
                  LOG_U64("size-bytes", fit->store_bytes),
                  LOG_U64("needed-quota-bytes", needed));
         return 0;
@@ -49,9 +51,10 @@ int quota_fit_check(const struct quota_fit *fit, struct errmsg *msg)
     quota = size_text(fit->quota_bytes);
     (void)err_set(msg, ERR_NO_SPACE,
                   "the data takes %s in chorad's store, which is too much for "
-                  "the quota of %s and would stop the cluster's writes: start "
+                  "the quota of %s and could stop the cluster's writes: start "
                   "with --quota-backend-bytes=%" PRIu64
-                  " or more, and give every member that quota",
+                  " or more. First restart any other chorad member that has a "
+                  "smaller quota with that one",
                   size, quota, needed);
     free(size);
     free(quota);

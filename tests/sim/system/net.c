@@ -878,6 +878,13 @@ bool peers_runs_chorad(const struct peers *peers, uint64_t id)
     return find_known((struct peers *)(uintptr_t)peers, id) != NULL;
 }
 
+bool peers_runs_etcd(const struct peers *peers, uint64_t id)
+{
+    (void)peers;
+    (void)id;
+    return false;
+}
+
 uint64_t peers_dialed_since(const struct peers *peers, uint64_t id)
 {
     const struct known *known =

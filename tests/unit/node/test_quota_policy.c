@@ -8,7 +8,7 @@
 
 #define HIDDEN QUOTA_SIZE_UNKNOWN
 
-enum { STUCK = 1, LEARNER = 2, HAD_ROOM = 4 };
+enum { STUCK = 1, LEARNER = 2, HAD_ROOM = 4, ETCD = 8 };
 
 /* The quota is 1000 bytes, and the write costs 10. */
 static const struct row {
@@ -27,6 +27,8 @@ static const struct row {
     {"two of five", 5, 4, {100, 2000, 300, 200}, 0, {QUOTA_CONTINUE, 600}},
     {"three of five", 5, 4, {100, 2000, 950, 200}, 0, {QUOTA_ALARM}},
     {"behind a proxy", 3, 2, {100, HIDDEN}, 0, {QUOTA_ALARM}},
+    {"beside etcd", 3, 2, {1060, 1060}, ETCD, {QUOTA_CONTINUE, 370}},
+    {"the same, at twice the size", 3, 2, {1800, 1800}, ETCD, {QUOTA_ALARM}},
     {"no response", 3, 0, {0}, 0, {QUOTA_UNKNOWN}},
     {"stuck, and no response", 3, 0, {0}, STUCK | HAD_ROOM, {QUOTA_UNKNOWN}},
     {"no response this time", 3, 0, {0}, HAD_ROOM, {QUOTA_CONTINUE, 500}},
@@ -62,6 +64,7 @@ static void test_verdicts(void **state)
             .is_voter = !(row->flags & LEARNER),
             .sizes = row->sizes,
             .n_sizes = row->n_sizes,
+            .beside_etcd = row->flags & ETCD,
             .is_stuck = row->flags & STUCK,
             .earlier_room_bytes = row->flags & HAD_ROOM ? 500 : 0});
 

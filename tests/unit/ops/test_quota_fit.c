@@ -22,8 +22,8 @@ static const struct row {
     {"less remains", 980, 950, false, false},
     {"etcd had a larger quota", 1000, 3000, false, false},
     {"etcd's file was mostly free", 990, 3000, false, true},
-    {"etcd's size is unknown", 999, 0, false, true},
-    {"the same, and full", 1000, 0, false, false},
+    {"etcd's size is unknown", 899, 0, false, true},
+    {"the same, and less than a tenth is free", 900, 0, false, false},
     {"a full chorad", 1050, 700, true, true},
     {"chorad had a larger quota", 1100, 0, true, false},
 };
@@ -33,13 +33,18 @@ static void decides_each_row(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         const struct row *row = &rows[i];
-        struct quota_fit fit = {1000, row->store, row->etcd, row->from_chorad,
-                                false};
+        struct quota_fit fit = {.quota_bytes = 1000,
+                                .store_bytes = row->store,
+                                .etcd_bytes = row->etcd,
+                                .from_chorad = row->from_chorad};
 
         if (quota_fit_holds(&fit) != row->fits)
             fail_msg("%s", row->name);
         assert_int_equal(quota_fit_check(&fit, NULL),
                          row->fits ? 0 : ERR_NO_SPACE);
+        fit.in_quorum = true;
+        assert_int_equal(quota_fit_check(&fit, NULL), 0);
+        fit.in_quorum = false;
         fit.has_alarm = true;
         assert_int_equal(quota_fit_check(&fit, NULL), 0);
         fit.quota_bytes = 0;
