@@ -3,9 +3,14 @@ package migration
 // A member whose store would not fit the quota stops before it affects the cluster.
 
 import (
+	"context"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"chorad.tests/api/harness"
 )
@@ -121,20 +126,59 @@ func TestJoinNamesTheQuota(t *testing.T) {
 	}
 }
 
+func TestJoinKeepsTheQuorum(t *testing.T) {
+	t.Parallel()
+	cluster := harness.StartCluster(t, harness.Options{Args: []string{quotaFlag}}, harness.Tool(t, "etcd"))
+	leader := cluster.Members[0]
+	fill(t, leader, 0, pods, 40, podBytes)
+	s := cluster.Join(harness.Chorad(t))
+	leader.Etcdctl("member", "add", s.Name, "--peer-urls", s.PeerURL).Expect(t, 0, "")
+	s.Restart(t)
+	s.AwaitLog(t, "the quorum needs this member")
+	requireKeys(t, leader, pods)
+	requireWritable(t, s)
+}
+
+func TestJoinUnderChoradLeaderBesideEtcd(t *testing.T) {
+	harness.ReleaseOnly(t)
+	t.Parallel()
+	etcd := harness.Tool(t, "etcd")
+	cluster := harness.StartCluster(t, harness.Options{Args: []string{quotaFlag}}, etcd, etcd, etcd)
+	leader := cluster.Members[0]
+	switchTo(t, leader, harness.Chorad(t))
+	fill(t, leader, 0, pods, 40, podBytes)
+	status, err := call(t, leader, func(ctx context.Context, conn *grpc.ClientConn) (*pb.StatusResponse, error) {
+		return pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+	})
+	harness.Must(t, err)
+	harness.Run(t, harness.Tool(t, "etcdctl"), "--endpoints", strings.Join(cluster.Endpoints(), ","),
+		"move-leader", fmt.Sprintf("%x", status.Header.MemberId)).Expect(t, 0, "")
+	s := cluster.Join(harness.Chorad(t))
+	harness.Await(t, "the new member", func() bool {
+		return strings.Contains(leader.Etcdctl("member", "add", s.Name, "--learner", "--peer-urls", s.PeerURL).Stdout, "added")
+	})
+	requireRefusal(t, s, namedFlag)
+}
+
 func TestGrowthBesideEtcd(t *testing.T) {
 	t.Parallel()
 	etcd := harness.Tool(t, "etcd")
 	cluster := harness.StartCluster(t, harness.Options{Args: []string{quotaFlag}}, etcd, etcd, etcd)
 	other, s := cluster.Members[0], cluster.Members[2]
 	switchTo(t, s, harness.Chorad(t))
+	switchTo(t, cluster.Members[1], harness.Chorad(t))
 	fill(t, other, 0, pods, 40, podBytes)
 	requireKeys(t, s, pods)
 	requireWritable(t, s)
 	requireWritable(t, other)
-	s.AwaitLog(t, "raising no alarm")
+	s.AwaitLog(t, "as soon as no voter runs etcd")
+	if report := doctor(t, s); !regexp.MustCompile(`CRITICAL quota.*last etcd member leaves`).MatchString(report) {
+		t.Error(report)
+	}
 }
 
-func TestSnapshotFromEtcdNamesTheQuota(t *testing.T) {
+func TestFollowerAcceptsLargeSnapshot(t *testing.T) {
+	harness.ReleaseOnly(t)
 	t.Parallel()
 	etcd := harness.Tool(t, "etcd")
 	cluster := harness.StartCluster(t, harness.Options{
@@ -147,5 +191,8 @@ func TestSnapshotFromEtcdNamesTheQuota(t *testing.T) {
 	rest := harness.Cluster{Members: cluster.Others(s)}
 	rest.Kill()
 	harness.Must(t, rest.Run())
-	startWithNamedQuota(t, s, pods)
+	s.Restart(t)
+	requireKeys(t, s, pods)
+	requireWritable(t, s)
+	s.AwaitLog(t, "needed-quota-bytes")
 }

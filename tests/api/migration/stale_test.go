@@ -120,16 +120,48 @@ func TestCopiedSnapshotStopsStartup(t *testing.T) {
 	copyFile(t, kept, database(s))
 	outgrow(t, s)
 	harness.Must(t, os.Remove(database(s)+".stale"))
-	for _, file := range []string{snapshot, kept} {
-		// The copy also survives the snapshot records of a running member.
-		copyFile(t, file, database(s))
-		fill(t, s, 30, 60, 1, 10)
-		stop(t, s)
-		requireRefusal(t, s, foreign)
-		harness.Must(t, os.Remove(database(s)))
-		s.Restart(t)
-		requireKeys(t, s, 60)
+	// The copy also survives the snapshot records of a running member.
+	copyFile(t, snapshot, database(s))
+	fill(t, s, 30, 60, 1, 10)
+	stop(t, s)
+	requireRefusal(t, s, foreign)
+
+	// A database without a checksum may be what an old etcd has left in a failed startup.
+	copyFile(t, kept, database(s))
+	s.Restart(t)
+	s.AwaitLog(t, "chorad uses only its own store")
+	requireKeys(t, s, 60)
+	if exists(database(s)) {
+		t.Fatal("the database is not renamed")
 	}
+}
+
+// etcd before 3.7 ignores chorad's snapshot records.
+func TestOlderEtcdCanReturn(t *testing.T) {
+	t.Parallel()
+	etcd := harness.Tool(t, "etcd-3.5")
+	cluster := harness.StartCluster(t, harness.Options{Args: []string{"--snapshot-count=10"}}, etcd, etcd)
+	s := cluster.Members[1]
+	fill(t, s, 0, 25, 1, 10)
+	switchTo(t, s, harness.Chorad(t))
+	fill(t, s, 25, 60, 1, 10)
+	s.AwaitLog(t, "saved snapshot record")
+	switchTo(t, s, harness.Chorad(t))
+	switchTo(t, s, etcd)
+	requireKeys(t, s, 60)
+}
+
+func TestEmptyDatabaseIsNotRestored(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{})
+	restore(t, harness.Chorad(t), save(t, s))
+	stop(t, s)
+	harness.Must(t, os.MkdirAll(filepath.Dir(database(s)), 0o700))
+	harness.Run(t, harness.Tool(t, "etcdctl-3.4"), "defrag", "--data-dir", s.DataDir).Expect(t, 0, "")
+	backup := filepath.Join(harness.TempDir(t), "db")
+	copyFile(t, database(s), backup)
+	harness.Run(t, harness.Chorad(t), "snapshot", "restore", backup, "--skip-hash-check",
+		"--data-dir", backup+".new").Expect(t, 1, "empty database")
 }
 
 func TestImportOnNFS(t *testing.T) {
