@@ -51,6 +51,7 @@
 #define DATA_WAL "member/wal"
 #define DATA_SNAP "member/snap"
 #define DATA_ETCD_DB "member/snap/db"
+#define DATA_ETCD_DB_FROZEN DATA_ETCD_DB ".frozen"
 #define DATA_ETCD_DB_STALE DATA_ETCD_DB ".stale"
 #define DATA_IMPORTED "member/imported"
 #define DATA_RESTORED "member/" DATA_NAME_RESTORED

@@ -213,7 +213,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
             &node->maintenance,
             (struct alarm){node->domain.member_id, ALARM_CORRUPT},
             "disarming this member's CORRUPT alarm after the repair");
-    snapshotter_remind(&node->snapshotter, now_ns);
+    snapshotter_hide_etcd_database(&node->snapshotter, now_ns);
     scrub_check(&node->scrub, node->snapshotter.index, now_ns);
     uploader_check(node->uploader, now_ns);
     loop_timer_part(TURN_LEASES);

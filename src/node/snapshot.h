@@ -22,7 +22,7 @@ struct snapshotter {
     uint64_t hold_until_ns;
     uint64_t recipient;      /* of the last snapshot, until it has caught up */
     struct install *install; /* from its arrival to the end of its cleanup */
-    uint64_t remind_ns;
+    uint64_t hide_ns;
 };
 
 /* ---- log_release.c ---- */
@@ -37,10 +37,11 @@ void snapshotter_check(struct snapshotter *snapshotter);
  * worker. The store and a snapshot record at that index must be durable. */
 void snapshotter_release_log(struct snapshotter *snapshotter, uint64_t index);
 
-/* ---- remind.c ---- */
+/* ---- etcd_database.c ---- */
 
-/* Warns once an hour while etcd's database has its name. Call it on every tick. */
-void snapshotter_remind(struct snapshotter *snapshotter, uint64_t now_ns);
+/* Warns about etcd's database, and hides it after a minute. Call it on every tick. */
+void snapshotter_hide_etcd_database(struct snapshotter *snapshotter,
+                                    uint64_t now_ns);
 
 /* ---- send.c ---- */
 

@@ -18,7 +18,7 @@ static bool cut_to_data_dir(char *path)
     if (dir_len < strlen(snap) ||
         memcmp(name - strlen(snap), snap, strlen(snap)) != 0)
         return false;
-    if (strcmp(name, "db") != 0 && strncmp(name, "db.stale", 8) != 0 &&
+    if (strcmp(name, "db") != 0 && strncmp(name, "db.", 3) != 0 &&
         !(strlen(name) > 16 && strcmp(name + 16, ".snap.db") == 0))
         return false;
     path[dir_len - strlen(snap)] = '\0';

@@ -252,8 +252,10 @@ int import_run(const struct import_config *config, struct errmsg *msg)
         .old = data_path(config->data_dir, DATA_STORE_OLD),
         .db = {.fd = -1},
     };
-    int err = import_if_needed(&t, msg);
+    int err;
 
+    import_reveal_database(config->data_dir);
+    err = import_if_needed(&t, msg);
     /* This also removes the leftovers of interrupted startups. No other process
      * is still building a store here, or this one would have tried the same
      * import and found the database locked. */

@@ -8,7 +8,8 @@
  * v2_store.c    decodes the v2 store that they contain
  * membership.c  applies WAL entries to a list of members
  * note.c        writes and reads README.chorad and member/imported
- * leftover.c    identifies and renames etcd's database beside a store */
+ * leftover.c    identifies and renames etcd's database beside a store
+ * frozen.c      hides that database while the member runs */
 #ifndef CHORAD_IMPORT_INTERNAL_H
 #define CHORAD_IMPORT_INTERNAL_H
 
@@ -121,8 +122,9 @@ void import_write_readme(const struct import_config *config,
 
 /* ---- leftover.c ---- */
 
-/* The file member/snap/db. */
+/* The file member/snap/db or, without it, db.frozen. */
 struct leftover {
+    const char *name; /* within the data directory */
     bool exists;
     bool is_empty;
     bool is_readable;

@@ -1,7 +1,7 @@
 /* Handles member/snap/db beside a store. The file is one of these:
  *
- *   etcd's own  It was imported, and etcd may have continued it since. It keeps its name
- *               while etcd can reopen the directory, and is then renamed.
+ *   etcd's own  It was imported, and etcd may have continued it since. It is kept for etcd
+ *               while that can reopen the directory (frozen.c), and then becomes db.stale.
  *   empty       etcd and etcdutl create one if there is none. It is removed.
  *   foreign     A saved snapshot, or a database that is older than the imported one. An
  *               operator may have copied it there to restore it. Startup fails, and the
@@ -45,11 +45,13 @@ static void read_leftover_content(const char *path, struct leftover *db)
 
 int leftover_read(const char *data_dir, struct leftover *db, struct errmsg *msg)
 {
-    struct data_path path = data_path(data_dir, DATA_ETCD_DB);
+    bool is_hidden = !file_exists(data_path(data_dir, DATA_ETCD_DB).text);
+    const char *name = is_hidden ? DATA_ETCD_DB_FROZEN : DATA_ETCD_DB;
+    struct data_path path = data_path(data_dir, name);
     struct stat st;
     int err;
 
-    *db = (struct leftover){.exists = false};
+    *db = (struct leftover){.name = name};
     err = import_note_read(data_dir, &db->note, msg);
     if (err < 0)
         return err;
@@ -113,9 +115,10 @@ void leftover_accept(const struct import_config *config,
 }
 
 /* Keeps the files of earlier renames. */
-static int rename_leftover(const char *data_dir, struct errmsg *msg)
+static int rename_leftover(const char *data_dir, const struct leftover *db,
+                           struct errmsg *msg)
 {
-    struct data_path from = data_path(data_dir, DATA_ETCD_DB);
+    struct data_path from = data_path(data_dir, db->name);
     struct data_path to = data_path(data_dir, DATA_ETCD_DB_STALE);
     int err;
 
@@ -136,9 +139,10 @@ static int rename_leftover(const char *data_dir, struct errmsg *msg)
     return err;
 }
 
-static int remove_empty_leftover(const char *data_dir, struct errmsg *msg)
+static int remove_empty_leftover(const char *data_dir,
+                                 const struct leftover *db, struct errmsg *msg)
 {
-    struct data_path path = data_path(data_dir, DATA_ETCD_DB);
+    struct data_path path = data_path(data_dir, db->name);
 
     log_warn("removing an empty database that etcd or etcdutl has created",
              LOG_STR("path", path.text),
@@ -175,30 +179,20 @@ void import_retire(const char *data_dir, uint64_t wal_start)
     struct leftover db;
     int err = leftover_read(data_dir, &db, &msg);
 
-    if (err == 0 && db.is_empty)
-        err = remove_empty_leftover(data_dir, &msg);
-    else if (err == 0 && db.exists &&
-             !is_due_for_rename(data_dir, &db, wal_start))
-        return;
-    else if (err == 0 && db.exists)
-        err = rename_leftover(data_dir, &msg);
+    if (err == 0 && db.is_empty) {
+        err = remove_empty_leftover(data_dir, &db, &msg);
+        /* The imported database may be hidden beside it. */
+        if (err == 0)
+            err = leftover_read(data_dir, &db, &msg);
+    }
+    if (err == 0 && db.exists) {
+        if (!is_due_for_rename(data_dir, &db, wal_start))
+            return;
+        err = rename_leftover(data_dir, &db, &msg);
+    }
     if (err == 0 && db.note.exists)
         err = import_note_end(data_dir, &msg);
     if (err < 0)
         log_warn("failed to retire etcd's database",
                  LOG_STR("error", msg.text));
-}
-
-void import_warn_if_frozen(const char *data_dir)
-{
-    struct data_path path = data_path(data_dir, DATA_ETCD_DB);
-
-    if (file_exists(path.text))
-        log_warn("etcd's database is no longer updated, so a copy of it is not "
-                 "a backup",
-                 LOG_STR("path", path.text),
-                 LOG_STR("remedy",
-                         "take backups with `etcdctl snapshot save`; delete "
-                         "the file unless you may start etcd on this "
-                         "directory again"));
 }

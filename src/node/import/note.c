@@ -35,6 +35,9 @@ static const char imported_readme[] =
     "  older etcd  until the cluster version changes, which it does when the\n"
     "              last such member leaves, or until chorad removes that part\n"
     "              of the WAL or receives a snapshot from its leader\n\n"
+    "While chorad runs, the database is named db.frozen, so that no backup\n"
+    "job copies it. If chorad did not stop cleanly, rename it to db before\n"
+    "you start etcd.\n\n"
     "Later, chorad renames the database to db.stale. etcd then exits with an\n"
     "error such as \"failed to find database snapshot file\".\n";
 

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"chorad.tests/api/harness"
 )
@@ -85,6 +86,36 @@ func TestStaleDatabaseIsRefusedAndRenamed(t *testing.T) {
 	requireKeys(t, s, 60)
 	if exists(database(s)) {
 		t.Fatal("the empty database remains")
+	}
+}
+
+// A quiet cluster can take months to write a snapshot record.
+func TestDatabaseIsHiddenWhileRunning(t *testing.T) {
+	t.Parallel()
+	s := takeOver(t)
+	hidden := database(s) + ".frozen"
+	if !harness.Eventually(time.Minute+harness.Patience(), func() bool {
+		time.Sleep(time.Second)
+		return exists(hidden)
+	}) || exists(database(s)) {
+		t.Fatal(s.LogTail(20))
+	}
+	requireCommandsRefuse(t, hidden)
+	switchTo(t, s, harness.Tool(t, "etcd"))
+	requireKeys(t, s, 20)
+
+	// After a kill, the next startup restores the name.
+	switchTo(t, s, harness.Chorad(t))
+	s.Kill()
+	harness.Must(t, os.Rename(database(s), hidden))
+	s.SetArgs("--snapshot-count=100")
+	s.Restart(t)
+	harness.Must(t, os.Rename(database(s), hidden))
+	fill(t, s, 20, 140, 1, 10)
+	s.AwaitLog(t, "etcd can no longer start")
+	stop(t, s)
+	if exists(database(s)) || exists(hidden) || !exists(database(s)+".stale") {
+		t.Fatal("the hidden database has not become db.stale")
 	}
 }
 

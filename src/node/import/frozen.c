@@ -1,0 +1,57 @@
+/* Hides etcd's database from backup jobs while the member runs.
+ *
+ * etcd can reopen a quiet member's directory for months, and a job that copies
+ * member/snap/db would save the same old data all that time. The file is therefore
+ * db.frozen while chorad runs, and db when it starts or has stopped. */
+#include "internal.h"
+
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+
+/* Never replaces a file. Returns whether it has renamed one. */
+static bool rename_database(const char *data_dir, const char *from_name,
+                            const char *to_name)
+{
+    struct data_path from = data_path(data_dir, from_name);
+    struct data_path to = data_path(data_dir, to_name);
+    struct errmsg msg = {""};
+
+    if (!file_exists(from.text) || file_exists(to.text))
+        return false;
+    if (file_rename_durably(from.text, to.text, &msg) == 0)
+        return true;
+    log_warn("failed to rename etcd's database; a copy of it is not a backup",
+             LOG_STR("error", msg.text));
+    return false;
+}
+
+void import_hide_database(const char *data_dir)
+{
+    if (rename_database(data_dir, DATA_ETCD_DB, DATA_ETCD_DB_FROZEN))
+        log_warn(
+            "renamed etcd's database until this member stops, because a copy "
+            "of it is not a backup",
+            LOG_STR("path", data_path(data_dir, DATA_ETCD_DB_FROZEN).text),
+            LOG_STR("remedy",
+                    "take backups with `etcdctl snapshot save`; to return to "
+                    "etcd after a crash, rename the file back to db"));
+}
+
+void import_reveal_database(const char *data_dir)
+{
+    (void)rename_database(data_dir, DATA_ETCD_DB_FROZEN, DATA_ETCD_DB);
+}
+
+void import_warn_if_frozen(const char *data_dir)
+{
+    struct data_path path = data_path(data_dir, DATA_ETCD_DB);
+
+    if (file_exists(path.text))
+        log_warn("etcd's database is no longer updated, so a copy of it is not "
+                 "a backup",
+                 LOG_STR("path", path.text),
+                 LOG_STR("remedy",
+                         "take backups with `etcdctl snapshot save`; delete "
+                         "the file unless you may start etcd on this "
+                         "directory again"));
+}

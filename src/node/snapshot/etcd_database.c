@@ -1,0 +1,49 @@
+/* Schedules the hiding of etcd's frozen database; see import/frozen.c. */
+#include "internal.h"
+
+#include "chorad/base/log_rate.h"
+#include "chorad/base/units.h"
+#include "chorad/import.h"
+
+#include <stdlib.h>
+
+/* A member that keeps crashing soon after its startup leaves the file for etcd. */
+#define HIDE_EVERY_NS NS_PER_MIN
+
+struct hiding {
+    struct node_work work;
+    const char *data_dir;
+    bool only_warns;
+};
+
+static void run_hiding(struct node_work *work)
+{
+    const struct hiding *hiding = container_of(work, struct hiding, work);
+
+    if (hiding->only_warns)
+        import_warn_if_frozen(hiding->data_dir);
+    else
+        import_hide_database(hiding->data_dir);
+}
+
+static void free_hiding(struct node_work *work)
+{
+    free(container_of(work, struct hiding, work));
+}
+
+void snapshotter_hide_etcd_database(struct snapshotter *snapshotter,
+                                    uint64_t now_ns)
+{
+    bool is_first = snapshotter->hide_ns == 0;
+    struct hiding *hiding;
+
+    if (!log_rate_is_due(&snapshotter->hide_ns, now_ns, HIDE_EVERY_NS))
+        return;
+    hiding = mem_alloc(sizeof(*hiding));
+    *hiding = (struct hiding){.work = {.queue = NODE_QUEUE_CLEANUP,
+                                       .run = run_hiding,
+                                       .done = free_hiding},
+                              .data_dir = snapshotter->config->data_dir,
+                              .only_warns = is_first};
+    engine_work(snapshotter->engine, &hiding->work);
+}
