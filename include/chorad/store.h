@@ -84,8 +84,8 @@ struct store_config {
     uint64_t check_later;
     /* A larger file does not fit into the page cache; see store_prefetch. 0: any fits. */
     uint64_t cache_bytes;
-    /* While another process reads the file, flushes wait until this many bytes are
-     * queued, so that its copy is consistent. 0: they do not wait. */
+    /* While another process reads the file, periodic flushes wait until this many bytes
+     * are queued, so that its copy is consistent. 0: they do not wait. */
     uint64_t copy_hold_bytes;
 
     /* Optional. Called on the flush thread before each batch. Blocks until the entries of
@@ -175,9 +175,8 @@ struct store_txn;
  * transaction is aborted and the job ends with that error. */
 typedef int64_t (*store_step_cb)(void *arg, struct store_txn *txn);
 
-/* Lets the background page check (see `check_later`) run at full speed, and stops waiting
- * for a copy (see `copy_hold_bytes`). Call it when a caller waits for work that they
- * delay, such as a job. Any thread. */
+/* Lets the background page check (see `check_later`) run at full speed. Call it when a
+ * caller waits for work that the check delays, such as a job. Any thread. */
 void store_unthrottle_check(struct store *store);
 
 /* Queues a job, which starts once all operations queued before it are on disk. Jobs run

@@ -43,7 +43,6 @@ struct store_check {
 void store_unthrottle_check(struct store *store)
 {
     atomic_store(&store->check_unthrottled, true);
-    atomic_store(&store->hold.is_job_awaited, true);
 }
 
 static int pause_check(void *arg, uint64_t done, uint64_t total)

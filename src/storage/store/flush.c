@@ -441,7 +441,7 @@ static bool job_may_run(const struct store *store)
  * compaction. */
 static bool job_due(const struct store *store, uint64_t now)
 {
-    return job_may_run(store) && !store->stopping && !store->held &&
+    return job_may_run(store) && !store->stopping &&
            now >= store->jobs->not_before_ns;
 }
 
@@ -472,11 +472,10 @@ static uint64_t next_time(const struct store *store)
         return until;
     /* The preceding call of batch_due has set due_ns. */
     if (is_pending(store))
-        until = store->due_ns;
+        until = store->held ? clock_mono_ns() + HOLD_POLL_NS : store->due_ns;
     if (job_may_run(store) && store->jobs->not_before_ns < until)
         until = store->jobs->not_before_ns;
-    return store->held && until != UINT64_MAX ? clock_mono_ns() + HOLD_POLL_NS
-                                              : until;
+    return until;
 }
 
 static void update_hold(struct store *store)
@@ -484,7 +483,7 @@ static void update_hold(struct store *store)
     bool was_held = store->held;
 
     store->held = store_hold_update(store, clock_mono_ns());
-    if (was_held && !store->hold.is_read) {
+    if (was_held && !store->held) {
         store->backlog = BACKLOG_MAX_BYTES;
         limit_backlog(store);
     }

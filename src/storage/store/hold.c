@@ -1,9 +1,9 @@
-/* Holds back commits while another process reads the store's file, as tar or cp does.
+/* Delays periodic flushes while another process reads the store's file, as tar or cp does.
  *
  * Such a program reads the meta pages first, and LMDB reuses the pages that they refer to
- * from the third commit on. Writes stay in the queue meanwhile, as during a
- * defragmentation; the WAL makes them durable. A flush that a caller waits for is not held
- * back. This process reads the file through a memory map, which causes no events. */
+ * from the third commit on. Writes stay in the queue meanwhile; the WAL makes them durable.
+ * Jobs and the flushes that a caller waits for are never delayed, so a reader cannot make
+ * the file grow. This process reads through a memory map, which causes no events. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -13,6 +13,9 @@
 #include <unistd.h>
 
 #define HOLD_MAX_NS (300 * NS_PER_S)
+/* A process that has not read for this long is not copying. */
+#define READER_IDLE_NS (3 * NS_PER_S)
+#define COMMITS_UNTIL_REUSE 3
 /* A program that reads in small pieces must not keep the flush thread busy. */
 #define EVENT_READS_MAX 256
 
@@ -42,34 +45,45 @@ void store_hold_close(struct store *store)
     store->hold.fd = -1;
 }
 
+static uint64_t last_commit(const struct store *store)
+{
+    MDB_envinfo info = {0};
+
+    (void)mdb_env_info(store->env->mdb, &info);
+    return info.me_last_txnid;
+}
+
 /* Readers cannot be counted, because inotify merges equal events. If one of two closes the
  * file, the other's next read shows that it is still there. */
-static void take_event(struct store_hold *hold,
-                       const struct inotify_event *event)
+static void take_event(struct store *store, const struct inotify_event *event,
+                       uint64_t now_ns)
 {
+    struct store_hold *hold = &store->hold;
+
     if ((event->mask & IN_Q_OVERFLOW) == 0 &&
         (event->len == 0 || strcmp(event->name, STORE_FILE) != 0))
         return;
-    hold->is_read = (event->mask & (IN_OPEN | IN_ACCESS)) != 0;
-    if ((event->mask & IN_ACCESS) == 0)
-        hold->has_given_up = false;
-    if (!hold->is_read)
-        hold->since_ns = 0;
+    hold->reads_until_ns =
+        event->mask & (IN_OPEN | IN_ACCESS) ? now_ns + READER_IDLE_NS : 0;
+    if ((event->mask & IN_ACCESS) == 0) {
+        hold->first_commit = last_commit(store);
+        hold->has_warned = false;
+    }
 }
 
-static void read_events(struct store_hold *hold)
+static void read_events(struct store *store, uint64_t now_ns)
 {
     _Alignas(struct inotify_event) char events[4096];
 
     for (int i = 0; i < EVENT_READS_MAX; i++) {
-        ssize_t len = read(hold->fd, events, sizeof(events));
+        ssize_t len = read(store->hold.fd, events, sizeof(events));
 
         if (len <= 0)
             return;
         for (ssize_t at = 0; at < len;) {
             const struct inotify_event *event = (const void *)(events + at);
 
-            take_event(hold, event);
+            take_event(store, event, now_ns);
             at += (ssize_t)(sizeof(*event) + event->len);
         }
     }
@@ -78,29 +92,22 @@ static void read_events(struct store_hold *hold)
 bool store_hold_update(struct store *store, uint64_t now_ns)
 {
     struct store_hold *hold = &store->hold;
-    bool was_active = hold->since_ns != 0;
 
     if (hold->fd < 0)
         return false;
-    if (store->jobs == NULL)
-        atomic_store(&hold->is_job_awaited, false);
-    read_events(hold);
-    /* One batch and one job step run between two holds, so that a series of copies
-     * cannot stop them. */
-    if (!hold->is_read || hold->has_given_up ||
-        (was_active && hold->since_ns == 0))
+    read_events(store, now_ns);
+    if (now_ns >= hold->reads_until_ns || hold->has_warned)
         return false;
-    if (hold->since_ns == 0)
-        hold->since_ns = now_ns;
-    if (!atomic_load(&hold->is_job_awaited) &&
-        now_ns - hold->since_ns < HOLD_MAX_NS &&
-        store_pending_bytes(store) < store->config.copy_hold_bytes)
-        return true;
-    log_warn("cannot delay writes to the store any longer for the process that "
-             "reads it; its copy may be unusable. Back up with `etcdctl "
-             "snapshot save` or --backup-url instead",
+    /* The backlog of one hold is written before the next begins, so these limits also
+     * apply to a series of copies. */
+    if (last_commit(store) - hold->first_commit < COMMITS_UNTIL_REUSE)
+        return store->backlog == 0 &&
+               (store->due_ns == 0 || now_ns < store->due_ns + HOLD_MAX_NS) &&
+               store_pending_bytes(store) < store->config.copy_hold_bytes;
+    log_warn("the store has changed while another process reads it; its copy "
+             "may be unusable. Back up with `etcdctl snapshot save` or "
+             "--backup-url instead",
              LOG_STR("path", store->dir));
-    hold->has_given_up = true;
-    hold->since_ns = 0;
+    hold->has_warned = true;
     return false;
 }

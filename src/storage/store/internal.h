@@ -261,13 +261,12 @@ enum flush_state {
     FLUSH_PARKED /* paused while the file is copied or replaced */
 };
 
-/* Flush thread only, except for the atomic. */
+/* Flush thread only. */
 struct store_hold {
-    int fd;            /* inotify; -1: commits are never held back */
-    bool is_read;      /* another process has the file open */
-    bool has_given_up; /* on that process */
-    uint64_t since_ns; /* 0: no hold is in effect */
-    atomic_bool is_job_awaited;
+    int fd;                  /* inotify; -1: flushes are never delayed */
+    uint64_t reads_until_ns; /* another process counts as reading until then */
+    uint64_t first_commit;   /* the last transaction when it opened the file */
+    bool has_warned;         /* of that process's copy */
 };
 
 struct store_metrics {
@@ -409,7 +408,7 @@ void store_cancel_jobs(struct store *store);
 /* hold.c */
 void store_hold_open(struct store *store);
 void store_hold_close(struct store *store);
-/* Returns whether batches and jobs should wait, because another process reads the file.
+/* Returns whether periodic flushes should wait, because another process reads the file.
  * Flush thread only; needs the lock. */
 bool store_hold_update(struct store *store, uint64_t now_ns);
 

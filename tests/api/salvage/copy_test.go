@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"chorad.tests/api/harness"
 )
@@ -34,26 +35,58 @@ func TestCopyDuringWrites(t *testing.T) {
 	s := harness.Start(t, harness.Options{Args: []string{"--backend-batch-limit=1"}})
 	fill(t, s, 0, 20, 100)
 	finish := beginCopy(t, s)
-	call(t, s, "kv/compaction", `{"revision":10}`, &struct{}{})
 	fill(t, s, 20, 100, 100)
 	requireKeys(t, s, 100, 101)
-	restore(t, finish(), harness.New(t, harness.Options{})).Expect(t, 0, "restored revision 2")
+	restore(t, finish(), harness.New(t, harness.Options{})).Expect(t, 0, "restored revision 21 ")
+}
+
+const copyWarning = "its copy may be unusable"
+
+// keepReading reads the running member's database until the test ends.
+func keepReading(t *testing.T, s *harness.Server) {
+	t.Helper()
+	file, err := os.Open(filepath.Join(s.DataDir, database))
+	harness.Must(t, err)
+	t.Cleanup(func() { file.Close() })
+	go func() {
+		for {
+			if _, err := file.ReadAt(make([]byte, 1), 0); err != nil {
+				return
+			}
+			time.Sleep(50 * time.Millisecond)
+		}
+	}()
+}
+
+func TestReaderDelaysNoCompaction(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{})
+	fill(t, s, 0, 20, 100)
+	keepReading(t, s)
+	call(t, s, "kv/compaction", `{"revision":10}`, &struct{}{})
 	s.AwaitLog(t, "finished scheduled compaction")
 }
 
-func TestReaderDelaysNothingThatIsAwaited(t *testing.T) {
+func TestReaderDelaysBoundedWrites(t *testing.T) {
 	t.Parallel()
-	const warning = "its copy may be unusable"
 	s := harness.Start(t, harness.Options{})
-	fill(t, s, 0, 20, 100)
-	finish := beginCopy(t, s)
-	call(t, s, "kv/compaction", `{"revision":10,"physical":true}`, &struct{}{})
-	s.AwaitLog(t, warning)
-	finish()
+	keepReading(t, s)
+	fill(t, s, 0, 18, 1<<20)
+	s.AwaitLog(t, copyWarning)
+}
 
+func TestIdleReaderDelaysNoFlush(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{})
 	beginCopy(t, s)
-	fill(t, s, 20, 38, 1<<20)
-	harness.Await(t, "a second warning", func() bool { return strings.Count(s.Log(), warning) == 2 })
+	size := func() int64 {
+		info, err := os.Stat(filepath.Join(s.DataDir, database))
+		harness.Must(t, err)
+		return info.Size()
+	}
+	before := size()
+	fill(t, s, 0, 1, 200_000)
+	harness.Await(t, "a flush", func() bool { return size() > before })
 }
 
 func TestTornCopy(t *testing.T) {
@@ -65,6 +98,7 @@ func TestTornCopy(t *testing.T) {
 		fill(t, s, i, i+1, 100)
 		flush(t, s)
 	}
+	s.AwaitLog(t, copyWarning)
 	torn := finish()
 	restore(t, torn, harness.New(t, harness.Options{})).Expect(t, 1, "changed while it was copied.*etcdctl snapshot save")
 	s.Kill()
