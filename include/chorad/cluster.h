@@ -275,6 +275,7 @@ int cluster_start_rejoin(struct cluster_start *start,
 /* Returns the members, sorted by id. Borrowed until the next change. */
 const struct cluster_member *cluster_members(const struct cluster *cluster,
                                              size_t *n);
+bool cluster_has_other_voter(const struct cluster *cluster, uint64_t id);
 /* Returns the member with that id, or NULL. */
 const struct cluster_member *cluster_find(const struct cluster *cluster,
                                           uint64_t id);

@@ -4,6 +4,7 @@
  *   member/
  *     kv/                  the store (chorad/store.h) and its index checkpoint
  *       identity           a copy of wal/identity
+ *       has-snap           snap/README has been written
  *     kv.new/              the store that a snapshot install or a repair is building
  *     kv.damaged/          the store that the latest repair replaced
  *     kv.tmp/              the store that an import is building
@@ -11,6 +12,7 @@
  *     wal/                 the WAL (chorad/wal.h), unless --wal-dir is set
  *       identity           chorad/identity.h
  *     snap/                received snapshots, and etcd's .snap files
+ *       README             names the replacements for procedures that use snap/db
  *       db                 etcd's database (chorad/import.h)
  *       db.stale           the same, once etcd can no longer continue from it
  *     imported             the entry at which snap/db ends

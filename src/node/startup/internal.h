@@ -80,6 +80,7 @@ struct boot {
     bool empty_store; /* it has opened, and has applied nothing */
     bool new_store;   /* it is empty, because the previous one is gone */
     bool store_has_no_keys;
+    bool is_snap_removed;       /* by someone else; see snap_dir.c */
     struct identity store_copy; /* zeroed if the store has none */
     struct identity identity;   /* the WAL's, or else that copy */
     struct cluster_start saved; /* the content of rejoin.pending */
@@ -101,6 +102,15 @@ void boot_advise(struct boot *boot, int err, struct errmsg *msg);
 /* Whether the member's data directory may hold anything of value. */
 bool boot_has_data(const struct boot *boot);
 bool boot_log_is_empty(const struct boot *boot);
+
+/* ---- snap_dir.c ---- */
+
+/* Sets is_snap_removed, or else creates member/snap if it is missing. */
+int boot_find_snap_dir(struct boot *boot, struct errmsg *msg);
+/* Fails if member/snap was removed, and other voters can replace this member's data. */
+int boot_check_snap_dir(const struct boot *boot, struct errmsg *msg);
+/* Creates member/snap with its README. Only logs a failure. */
+void boot_mark_snap_dir(const struct boot *boot);
 
 /* ---- restored_size.c ---- */
 

@@ -207,6 +207,8 @@ static int conclude_startup(struct boot *boot, const struct startup_row *row,
         CHECK(row->action == ACTION_RUN || row->action == ACTION_FORCE ||
               row->action == ACTION_RECOVER);
         cluster_start_close(boot->start);
+        if (row->action == ACTION_RUN)
+            err = boot_check_snap_dir(boot, msg);
     }
     return err < 0 ? err : boot_open_raft(boot, row->action, msg);
 }
@@ -261,7 +263,7 @@ int startup_run(struct startup *startup, struct cluster_start *start,
         mem_strdup(data_wal_path(config->data_dir, config->wal_dir).text);
     startup->snapshotter->dir =
         mem_strdup(data_path(config->data_dir, DATA_SNAP).text);
-    err = file_make_dirs(startup->snapshotter->dir, msg);
+    err = boot_find_snap_dir(&boot, msg);
     if (err == 0)
         err = data_dir_sync(config->data_dir, msg);
     if (err == 0)
@@ -279,6 +281,8 @@ int startup_run(struct startup *startup, struct cluster_start *start,
                       import_allows_older_etcd(startup->domain->cluster)
                           ? 0
                           : startup->snapshotter->index);
+    if (err == 0)
+        boot_mark_snap_dir(&boot);
     wal_contents_close(&boot.log);
     cluster_start_close(&boot.saved);
     cluster_list_close(&boot.report.members);

@@ -282,6 +282,14 @@ const struct cluster_member *cluster_members(const struct cluster *cluster,
     return cluster->members;
 }
 
+bool cluster_has_other_voter(const struct cluster *cluster, uint64_t id)
+{
+    for (size_t i = 0; i < cluster->len; i++)
+        if (cluster->members[i].id != id && !cluster->members[i].is_learner)
+            return true;
+    return false;
+}
+
 const struct cluster_member *cluster_find(const struct cluster *cluster,
                                           uint64_t id)
 {

@@ -1,0 +1,86 @@
+/* Handles etcd procedures that expect the database in member/snap.
+ *
+ * A README there names their replacements. One procedure discards a member's data by moving
+ * the directory away, which must not seem to work. A missing directory does not prove that:
+ * a restore creates none, and some tools do not copy empty ones. A marker beside the store
+ * therefore records that the directory has had the README in it. */
+#include "internal.h"
+
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+#include "chorad/data_dir.h"
+
+#include <string.h>
+
+#define SNAP_README DATA_SNAP "/README"
+#define SNAP_MARKER DATA_STORE "/has-snap"
+
+static const char snap_readme[] =
+    "chorad keeps its database in ../kv/data.mdb. No file here is a backup.\n"
+    "Do not remove this directory. DIR is the data directory.\n"
+    "\n"
+    "Back up:                   etcdctl snapshot save FILE\n"
+    "Restore a stopped member:  chorad snapshot restore --skip-hash-check DIR "
+    "--data-dir NEW_DIR\n"
+    "Defragment offline:        chorad defrag --data-dir DIR\n"
+    "Hash offline:              chorad hashkv DIR\n"
+    "Verify offline:            chorad check --data-dir DIR\n";
+
+int boot_find_snap_dir(struct boot *boot, struct errmsg *msg)
+{
+    const char *data_dir = boot->startup->config->data_dir;
+    const char *dir = boot->startup->snapshotter->dir;
+    bool exists = true;
+    int err = 0;
+
+    if (file_exists(data_path(data_dir, SNAP_MARKER).text))
+        err = file_check_exists(dir, &exists, msg);
+    boot->is_snap_removed = !exists;
+    /* It stays missing, so that a refusal is repeated at the next startup. */
+    return err < 0 || !exists ? err : file_make_dirs(dir, msg);
+}
+
+int boot_check_snap_dir(const struct boot *boot, struct errmsg *msg)
+{
+    const char *dir = boot->startup->snapshotter->dir;
+
+    if (!boot->is_snap_removed || !boot_has_data(boot))
+        return 0;
+    if (cluster_has_other_voter(boot->startup->domain->cluster,
+                                boot->log.metadata.node_id))
+        return err_set(
+            msg, ERR_NOTFOUND,
+            "%s has been removed, which discards no data, because chorad's "
+            "database is in " DATA_STORE
+            ". To discard it, remove this member with `etcdctl member remove`, "
+            "empty its data and WAL directories and add it again. To start "
+            "with the data as it is, create the directory again",
+            dir);
+    log_warn("member/snap has been removed, which discards no data, because "
+             "chorad's database is in " DATA_STORE,
+             LOG_STR("path", dir));
+    return 0;
+}
+
+static int write_if_missing(const char *path, const char *text,
+                            struct errmsg *msg)
+{
+    return file_exists(path)
+               ? 0
+               : file_write_atomic(path, text, strlen(text), 0600, msg);
+}
+
+void boot_mark_snap_dir(const struct boot *boot)
+{
+    const char *data_dir = boot->startup->config->data_dir;
+    struct errmsg msg = {""};
+    int err = file_make_dirs(boot->startup->snapshotter->dir, &msg);
+
+    if (err == 0)
+        err = write_if_missing(data_path(data_dir, SNAP_README).text,
+                               snap_readme, &msg);
+    if (err == 0)
+        err = write_if_missing(data_path(data_dir, SNAP_MARKER).text, "", &msg);
+    if (err < 0)
+        log_warn("failed to write " SNAP_README, LOG_STR("error", msg.text));
+}
