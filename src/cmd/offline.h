@@ -42,8 +42,9 @@ int tool_make_temp_dir(const char *purpose, char **dir, struct errmsg *msg);
 struct database {
     char *file;
     char *kv_dir; /* the file's directory */
-    char *
-        wal_dir; /* the default one; NULL unless the file is in a data directory */
+    /* Both are NULL unless the file is in a data directory. */
+    char *wal_dir; /* the default one */
+    char *snap_dir;
     bool is_file; /* the path names the file, not a directory */
     int lock;
 };
@@ -61,6 +62,19 @@ int database_copy(const struct database *db, const char *kv_dir,
 /* Adds the likely cause and the remedy to `msg`, and returns ERR_CORRUPT. */
 int database_damaged(struct errmsg *msg);
 void database_close(struct database *db);
+
+/* ---- member/snap ---- */
+
+/* ERR_INVALID, with the remedy, if a database in `snap_dir` has applied entries after
+ * `index`: etcd has run again, or the installation of a snapshot was interrupted.
+ * `snap_dir` may be NULL. */
+int snap_dir_check_older(const char *snap_dir, uint64_t index,
+                         struct errmsg *msg);
+/* Prints that error as a warning, and returns whether there was one. */
+bool snap_dir_warn_if_newer(const char *snap_dir, uint64_t index);
+/* Returns `err`, the failure to open `path`. If that is member/snap/db in chorad's data
+ * directory, `msg` names what to use instead. */
+int snap_dir_explain_missing(const char *path, int err, struct errmsg *msg);
 
 /* ---- a new WAL ---- */
 

@@ -3,6 +3,7 @@
 #include "cmd/check.h"
 
 #include "chorad/base/file.h"
+#include "chorad/data_dir.h"
 
 #include <inttypes.h>
 #include <json-c/json.h>
@@ -143,7 +144,7 @@ static void print_check_json(const struct check *c)
     json_object_put(out);
 }
 
-static void print_check_text(const struct check *c)
+static void print_check_text(const struct check *c, bool is_superseded)
 {
     (void)printf("store: %" PRIu64 " records of %" PRIu64
                  " keys up to revision %" PRId64 ", entry %" PRIu64 "\n",
@@ -153,12 +154,14 @@ static void print_check_text(const struct check *c)
                  c->segments, c->first_entry, c->last_entry, c->commit);
     if (c->n == 0)
         (void)puts("nothing is damaged");
+    else if (is_superseded)
+        (void)printf("%" PRIu64 " problem(s) found\n", c->n);
     else
         (void)printf("%" PRIu64
                      " problem(s) found: restore the member from a backup, or "
                      "remove it from the cluster and add it again\n",
                      c->n);
-    if (c->n > 0 && c->is_store_sound && c->applied > 0)
+    if (c->n > 0 && c->is_store_sound && c->applied > 0 && !is_superseded)
         (void)printf("The database is intact. If no other member has the data, "
                      "run `chorad snapshot restore --skip-hash-check %s "
                      "--data-dir NEW_DIR`\n",
@@ -173,15 +176,19 @@ int check_run(const struct options *options)
         /* With JSON output, stdout must have only the final object. */
         .quiet = strcmp(options->write_out, "json") == 0,
     };
+    bool is_superseded;
     int err;
 
     if (!print_knows(options->write_out))
         return EXIT_BAD_USAGE;
     err = check_directory(&c, &msg);
+    is_superseded = err == 0 && c.is_store_sound &&
+                    snap_dir_warn_if_newer(
+                        data_path(c.place.data_dir, DATA_SNAP).text, c.applied);
     if (err == 0 && c.quiet)
         print_check_json(&c);
     else if (err == 0)
-        print_check_text(&c);
+        print_check_text(&c, is_superseded);
     check_close(&c);
     if (err < 0)
         return tool_fail(&msg);

@@ -13,15 +13,21 @@
 #include <string.h>
 #include <unistd.h>
 
-static int hash_opened_store(struct store *store, int64_t rev,
-                             struct mvcc_hash *out, struct errmsg *msg)
+/* `snap_dir` is the one beside the original store, or NULL. */
+static int hash_opened_store(struct store *store, const char *snap_dir,
+                             int64_t rev, struct mvcc_hash *out,
+                             struct errmsg *msg)
 {
     struct mvcc_config config = {.only_reads = true};
     struct mvcc *mvcc;
+    uint64_t index;
+    uint64_t term;
     int err = mvcc_open(store, &config, NULL, NULL, &mvcc, msg);
 
     if (err < 0)
         return err;
+    store_consistent_index(store, &index, &term);
+    (void)snap_dir_warn_if_newer(snap_dir, index);
     err = mvcc_hash_kv(mvcc, rev, out);
     if (err < 0)
         (void)err_set(msg, err, "%s", err_text(err));
@@ -43,13 +49,16 @@ static int hash_dir(const struct options *options, struct mvcc_hash *out,
     at.data_dir = options->args[0];
     err = place_open(&place, &at, msg);
     if (err == 0)
-        err = hash_opened_store(place.store, (int64_t)options->rev, out, msg);
+        err = hash_opened_store(place.store,
+                                data_path(at.data_dir, DATA_SNAP).text,
+                                (int64_t)options->rev, out, msg);
     place_close(&place);
     return err;
 }
 
-static int hash_built(const char *dir, const struct options *options,
-                      struct mvcc_hash *out, struct errmsg *msg)
+static int hash_built(const char *dir, const char *snap_dir,
+                      const struct options *options, struct mvcc_hash *out,
+                      struct errmsg *msg)
 {
     /* The store is temporary, so it needs no syncs. */
     struct store_config config = {.dir = dir, .no_sync = true};
@@ -58,7 +67,7 @@ static int hash_built(const char *dir, const struct options *options,
 
     if (err < 0)
         return err;
-    err = hash_opened_store(store, (int64_t)options->rev, out, msg);
+    err = hash_opened_store(store, snap_dir, (int64_t)options->rev, out, msg);
     store_close(store);
     return err;
 }
@@ -83,7 +92,7 @@ static int hash_file(const struct options *options, struct mvcc_hash *out,
         err = snapshot_build(&build, &info, msg);
         progress_meter_end(&meter);
         if (err == 0)
-            err = hash_built(dir, options, out, msg);
+            err = hash_built(dir, NULL, options, out, msg);
         (void)file_remove_tree(dir, NULL);
     }
     bbolt_file_close(&image);
@@ -103,7 +112,7 @@ static int hash_database(const struct options *options, struct mvcc_hash *out,
     if (err == 0)
         err = database_copy(&db, dir, options, msg);
     if (err == 0)
-        err = hash_built(dir, options, out, msg);
+        err = hash_built(dir, db.snap_dir, options, out, msg);
     if (dir != NULL)
         (void)file_remove_tree(dir, NULL);
     free(dir);

@@ -21,7 +21,8 @@ int bbolt_file_open(struct bbolt_file *image, const char *path,
     *image = (struct bbolt_file){.file = {-1, path}};
     image->file.fd = open(path, O_RDONLY | O_CLOEXEC);
     if (image->file.fd < 0)
-        return err_errno(msg, errno, "%s", path);
+        return snap_dir_explain_missing(path, err_errno(msg, errno, "%s", path),
+                                        msg);
     if (fstat(image->file.fd, &st) != 0)
         return err_errno(msg, errno, "%s", path);
     if (!S_ISREG(st.st_mode))

@@ -74,16 +74,22 @@ static int find_database_dirs(struct database *db, struct errmsg *msg)
     char *real = realpath(db->file, NULL);
     char *given = mem_strdup(db->file);
     char *dir = dirname(given);
+    char *member = NULL;
     int err = real == NULL ? err_errno(msg, errno, "%s", db->file) : 0;
 
     if (err == 0) {
         db->kv_dir = mem_strdup(dirname(real));
         if (strcmp(basename(dir), DATA_NAME_STORE) == 0)
-            db->wal_dir = mem_printf("%s/wal", dirname(dir));
+            member = mem_strdup(dirname(dir));
         else if (file_is_same(db->file,
                               data_path(db->kv_dir, "../kv/data.mdb").text))
-            db->wal_dir = mem_printf("%s/../wal", db->kv_dir);
+            member = mem_printf("%s/..", db->kv_dir);
     }
+    if (member != NULL) {
+        db->wal_dir = mem_printf("%s/wal", member);
+        db->snap_dir = mem_printf("%s/snap", member);
+    }
+    free(member);
     free(given);
     free(real);
     return err;
@@ -163,5 +169,6 @@ void database_close(struct database *db)
     free(db->file);
     free(db->kv_dir);
     free(db->wal_dir);
+    free(db->snap_dir);
     *db = (struct database){0};
 }

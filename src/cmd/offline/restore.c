@@ -352,12 +352,15 @@ static int clear_wal_dir(const struct restore *r, const char *dir)
     if (err == 0)
         err = wal_exists(dir, &has_wal, r->msg);
     if (err == 0 && (has_wal || file_exists(identity.text)))
-        err =
-            err_set(r->msg, ERR_EXISTS,
-                    "wal-dir \"%s\" exists and holds a member's %s, which "
-                    "does not belong to the restored data; stop the member, "
-                    "move the directory's contents away and repeat the command",
-                    dir, has_wal ? "WAL" : "identity file");
+        err = err_set(r->msg, ERR_EXISTS,
+                      "wal-dir \"%s\" exists and holds a member's %s, which "
+                      "does not belong to the restored data; --wal-dir "
+                      "receives the new WAL, "
+                      "so choose an empty directory, or stop the member and "
+                      "move the contents away. "
+                      "If the source is a data directory and this is its WAL, "
+                      "link it there as member/wal instead",
+                      dir, has_wal ? "WAL" : "identity file");
     return err;
 }
 

@@ -94,6 +94,13 @@ static int build_salvaged(void *arg, const char *dir,
         err = salvage_replay(s, kv_dir.text, msg);
     if (err < 0)
         return err;
+    if (s->db.is_file)
+        (void)snap_dir_warn_if_newer(s->db.snap_dir, s->index);
+    else if (snap_dir_check_older(s->db.snap_dir, s->index, msg) < 0)
+        return err_set(
+            msg, ERR_INVALID,
+            "%.440s. To restore the older data, pass data.mdb itself",
+            msg->text);
     /* Startup creates such a file in place of a lost one. */
     if (s->index == 0)
         return err_set(
@@ -145,9 +152,11 @@ static void print_missing(const struct salvage *s)
                      "which cannot be used (%.*s).\n",
                      cause, s->wal_problem.text);
     else if (s->wal == SALVAGE_WAL_ABSENT)
-        (void)puts("May be missing: later writes that were only in the WAL, "
-                   "which was not found. If it is intact elsewhere, start the "
-                   "member with it or use `chorad recover` instead.");
+        (void)puts(
+            "May be missing: later writes that were only in the WAL, "
+            "which was not found. If the member has a separate --wal-dir, link "
+            "it (`ln -s WAL_DIR DATA_DIR/member/wal`) and restore DATA_DIR "
+            "again.");
     else
         (void)puts("The WAL has no later entries. If this is a copy, writes "
                    "since it was made are missing.");

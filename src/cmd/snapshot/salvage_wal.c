@@ -23,17 +23,6 @@ static int salvage_entry(struct wal_salvage *w, const struct raft_entry *entry)
     return replay_apply(w->replay, entry, w->msg);
 }
 
-static size_t count_voters(const struct cluster *cluster)
-{
-    size_t n;
-    size_t voters = 0;
-    const struct cluster_member *members = cluster_members(cluster, &n);
-
-    for (size_t i = 0; i < n; i++)
-        voters += !members[i].is_learner;
-    return voters;
-}
-
 /* Two clusters can have the same term at an index, and even the same IDs. Without both
  * identity files, as in chorad 0.1, only the member's ID can be compared. `log` is NULL
  * if the WAL is damaged. */
@@ -108,6 +97,8 @@ static int salvage_intact_wal(struct wal_salvage *w,
                       s->db.wal_dir);
         return 0;
     }
+    s->has_other_voters = cluster_has_other_voter(replay_cluster(w->replay),
+                                                  log->metadata.node_id);
     s->wal_end = wal_contents_last(log);
     if (s->index < log->snapshot.index && !s->db.is_file)
         err = salvage_readable(w);
@@ -140,11 +131,14 @@ static int salvage_wal(struct wal_salvage *w)
 int salvage_replay(struct salvage *s, const char *kv_dir, struct errmsg *msg)
 {
     struct wal_salvage w = {.s = s, .msg = msg};
+    size_t members;
     int err = replay_open_store(kv_dir, &w.replay, &s->term, msg);
 
     if (err == 0) {
         s->index = replay_status(w.replay).at.index;
-        s->has_other_voters = count_voters(replay_cluster(w.replay)) != 1;
+        /* Only an intact WAL shows which of the members this one is. */
+        (void)cluster_members(replay_cluster(w.replay), &members);
+        s->has_other_voters = members != 1;
         err = salvage_wal(&w);
     }
     if (err == 0)

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -109,6 +110,39 @@ func TestEntriesAfterTheDatabase(t *testing.T) {
 	harness.Must(t, os.RemoveAll(wal))
 	harness.Must(t, os.Rename(filepath.Join(other.DataDir, "member/wal"), wal))
 	requireRestored(t, s.DataDir, 10, "belongs to another database")
+}
+
+func TestSeparateWAL(t *testing.T) {
+	t.Parallel()
+	wal := filepath.Join(harness.TempDir(t), "wal")
+	s := harness.Start(t, harness.Options{Args: []string{"--wal-dir", wal, "--backend-batch-interval=1h"}})
+	flush(t, s)
+	fill(t, s, 0, 10, 100)
+	s.Kill()
+	to := harness.New(t, harness.Options{})
+	restore(t, s.DataDir, to, "--wal-dir", wal).Expect(t, 1, "link it there as member/wal")
+	restore(t, s.DataDir, to).Expect(t, 0, "(?s)restored revision 1 .*ln -s")
+	harness.Must(t, os.Symlink(wal, filepath.Join(s.DataDir, "member/wal")))
+	requireRestored(t, s.DataDir, 10, "The WAL has no later entries")
+}
+
+func TestLearnerAsSource(t *testing.T) {
+	t.Parallel()
+	cluster := harness.StartCluster(t, harness.Options{}, "")
+	voter, learner := cluster.Members[0], cluster.Join("")
+	voter.Etcdctl("member", "add", learner.Name, "--learner", "--peer-urls", learner.PeerURL).Expect(t, 0, "")
+	fill(t, voter, 0, 5, 100)
+	harness.Must(t, learner.Launch())
+	harness.Await(t, "the learner to catch up", func() bool {
+		return strings.Contains(learner.Etcdctl("get", "key4", "--consistency=s").Stdout, "key4")
+	})
+	stop(t, learner)
+	stop(t, voter)
+	const others = "Other members may have later writes"
+	restore(t, learner.DataDir, harness.New(t, harness.Options{})).Expect(t, 0, others)
+	if out := restore(t, voter.DataDir, harness.New(t, harness.Options{})).Expect(t, 0, ""); strings.Contains(out, others) {
+		t.Fatalf("the only voter has all writes: %s", out)
+	}
 }
 
 func TestThreeMembersFromOneDatabase(t *testing.T) {
