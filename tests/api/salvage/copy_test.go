@@ -86,7 +86,10 @@ func TestIdleReaderDelaysNoFlush(t *testing.T) {
 	}
 	before := size()
 	fill(t, s, 0, 1, 200_000)
-	harness.Await(t, "a flush", func() bool { return size() > before })
+	// Within the full patience, the database can also change for another reason.
+	if !harness.Eventually(harness.Patience()/2, func() bool { return size() > before }) {
+		t.Fatal("the write has not been flushed")
+	}
 }
 
 func TestTornCopy(t *testing.T) {
