@@ -15,6 +15,8 @@ static void follow_rejoin(void *arg)
     if (joiner != NULL && !joiner->node->rejoin.active) {
         sim_say("%u has rejoined", m->slot);
         m->learner = false;
+        /* The operator may have added the member under another id meanwhile. */
+        m->id = joiner->node->domain.member_id;
         return;
     }
     if (victim != NULL && sim_chance(400))
