@@ -67,8 +67,10 @@ static int set_from(const struct flag *flag, const char *name,
     mistake_check_value(config, "environment-variable", name, value);
     if (flag_set(flag, config, value, &why) < 0) {
         if (env_tolerates_invalid(flag)) {
-            config_warn(config, VARIABLE_IGNORED, "environment-variable", name,
-                        "Its value is not valid for --%s.", flag->name);
+            config_warn(
+                config, VARIABLE_IGNORED, "environment-variable", name,
+                "The default of --%s applies, because the value is invalid: %s",
+                flag->name, why.text);
             return 0;
         }
         text = quote_text(value);

@@ -2,18 +2,11 @@
  *
  * etcd only warns about a variable that it does not know, so the environment of
  * a member often holds the settings of scripts too. Some of their names are
- * also those of chorad's own flags, or of flags that etcd has removed. */
+ * also those of chorad's own flags, or of flags that etcd has removed. Such a
+ * variable is ignored only if that is harmless or leaves an optional feature off. */
 #include "sources.h"
 
-#include "chorad/base/file.h"
-#include "chorad/base/mem.h"
-
 #include <fnmatch.h>
-#include <stdlib.h>
-#include <string.h>
-
-/* ENROLL_HOST, which every managed member's directory has. */
-#define CLUSTER_DIR_MARK "host.json"
 
 static bool is_named(const struct flag *flag, const char *pattern)
 {
@@ -22,18 +15,7 @@ static bool is_named(const struct flag *flag, const char *pattern)
 
 bool env_depends_on_others(const struct flag *flag)
 {
-    return is_named(flag, "@(backup-!(url)|console-*|cluster-dir)");
-}
-
-/* A managed member that has lost its directory must not start as a plain one,
- * which could found a second cluster. It still has its join URLs. */
-static bool is_managed(const struct config *config, const char *dir)
-{
-    char *mark = mem_printf("%s/" CLUSTER_DIR_MARK, dir);
-    bool managed = config->listen_join_urls.n > 0 || file_exists(mark);
-
-    free(mark);
-    return managed;
+    return is_named(flag, "@(backup-!(url)|console-*)");
 }
 
 const char *env_ignored_because(const struct flag *flag, const char *value,
@@ -43,24 +25,19 @@ const char *env_ignored_because(const struct flag *flag, const char *value,
         return "No backups are taken without --backup-url.";
     if (is_named(flag, "console-*") && config->listen_console_urls.n == 0)
         return "There is no console without --listen-console-urls.";
-    if (is_named(flag, "cluster-dir") && value[0] != '\0' &&
-        !is_managed(config, value))
-        return "It names no directory that \"chorad cluster init\" or \"join\" "
-               "has created.";
+    if (is_named(flag, "backup-url") &&
+        fnmatch("http?(s)://*", value, FNM_EXTMATCH | FNM_CASEFOLD) == 0)
+        return config->backup.url[0] != '\0'
+                   ? "The flag --backup-url applies."
+                   : "No backups are taken, because they need a file:// or "
+                     "s3:// URL.";
     if (is_named(flag, "proxy") &&
         fnmatch("@(|on|readonly|off)", value, FNM_EXTMATCH) != 0)
         return "Its value is no mode of etcd's v2 proxy.";
     return NULL;
 }
 
-/* The flags that protect data or access are not listed, so that a typing
- * mistake cannot disable them. */
 bool env_tolerates_invalid(const struct flag *flag)
 {
-    return flag_is_legacy(flag) ||
-           is_named(flag, "@(auto-defrag*|auto-rejoin|auto-repair*|"
-                          "background-pacing|*-console-urls|"
-                          "index-checkpoint-interval|leader-priority|"
-                          "memory-budget-megabytes|redirect-clients|"
-                          "scrub-interval)");
+    return flag_is_legacy(flag) || is_named(flag, "auto-defrag*");
 }

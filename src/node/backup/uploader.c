@@ -95,7 +95,7 @@ int uploader_open(struct uploader **out, struct members *members,
     u->planner.base_interval_ns = config->base_interval_ns;
     u->log.settings = &u->settings;
     err = uploader_open_target(config, &u->log.objstore, msg);
-    err = err < 0 ? err_wrap(msg, err, "--backup-url")
+    err = err < 0 ? err_wrap(msg, err, "ETCD_BACKUP_URL or --backup-url")
                   : open_recipients(&u->settings, msg);
     if (err < 0) {
         uploader_close(u);
