@@ -15,9 +15,10 @@ void members_check_quorum(struct members *members, uint64_t now_ns)
     uint64_t quiet_ns =
         QUIET_ELECTION_TIMEOUTS * members->config->election_ms * NS_PER_MS;
 
-    /* The first leader has term 2. Before that, there is nothing to recover. */
+    /* The first leader has term 2. Before that, there is nothing to recover. A
+     * member does not campaign during a replay. */
     if (engine->leader != RAFT_NONE || engine->term < 2 || members->is_copy ||
-        members->leader_seen_ns == 0)
+        engine->replay.active || members->leader_seen_ns == 0)
         members->leader_seen_ns = now_ns;
     if (now_ns - members->leader_seen_ns < quiet_ns ||
         !log_rate_is_due(&members->quorum_log_ns, now_ns, LOG_EVERY_NS))
