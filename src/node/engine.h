@@ -107,8 +107,9 @@ struct engine_hooks {
     bool (*is_removed)(void *arg, uint64_t id);
     /* Returns the store's backlog, for chorad/write_limits.h. */
     uint64_t (*unflushed_bytes)(void *arg);
-    /* Starts to flush that backlog. Must call engine_flushed afterwards, also on failure. */
-    void (*flush)(void *arg);
+    /* Starts to flush that backlog. Must call engine_flushed afterwards, also on failure.
+     * Returns true if a replay must not continue until then. */
+    bool (*flush)(void *arg);
     /* Gives an internal request root's permissions. */
     void (*authorize)(void *arg, struct node_request *request);
     /* Before each attempt to propose the request: may replace its entry with one that
@@ -211,11 +212,14 @@ struct first_barrier {
     uint64_t leaderless_ticks;
 };
 
-/* replay.c */
+/* replay.c and catch_up.c */
 struct startup_replay {
     bool active;
     struct wal_reread *reread; /* for the entries before Raft's log */
     atomic_bool flushing;
+    bool flush_blocks; /* the result of the last `flush` hook */
+    struct raft_message
+        dropped; /* owns nothing; `from` is RAFT_NONE if unset */
 };
 
 /* leadership.c */
@@ -425,15 +429,22 @@ struct engine {
 
 /* ---- replay.c: the entries that were committed before startup ---- */
 
-/* A replay waits for a flush while the store's backlog is this large. */
+/* At a backlog of this size, a replay waits and a follower that catches up drops appends. */
 #define REPLAY_BACKLOG_BYTES ((uint64_t)16 << 20)
 
 /* Returns whether committed entries wait to be applied, from the WAL or from Raft. */
 bool engine_has_committed(const struct engine *engine);
-/* Returns whether a replay holds up so many newer entries that no more may be accepted. */
-bool engine_replay_is_overtaken(const struct engine *engine);
 /* Reports the end of the `flush` hook's work. Any thread. */
 void engine_flushed(struct engine *engine);
+
+/* ---- catch_up.c: the entries that this member has missed while it was down ---- */
+
+/* Returns whether this member does not serve yet, and has already received more than
+ * REPLAY_BACKLOG_BYTES. */
+bool engine_lags_since_startup(const struct engine *engine);
+/* Returns whether the append must be dropped. If so, the engine asks for it again later. */
+bool engine_drops_to_catch_up(struct engine *engine,
+                              const struct raft_message *append);
 
 /* ---- engine.c: startup and shutdown ---- */
 

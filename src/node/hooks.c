@@ -283,11 +283,31 @@ static void on_backlog_flushed(void *arg, int err)
     engine_flushed(arg);
 }
 
-static void hook_flush(void *arg)
+static int64_t end_empty_job(void *arg, struct store_txn *txn)
+{
+    (void)arg;
+    (void)txn;
+    return -1;
+}
+
+/* A replay that outruns its compactions grows the store. Near the quota it therefore waits
+ * for an empty job, which follows the flush and all queued compactions. Elsewhere it does
+ * not, because they can take long and would delay the startup. */
+static bool hook_flush(void *arg)
 {
     struct node *node = arg;
+    const struct domain *domain = &node->domain;
+    bool awaits_compactions =
+        node->engine.replay.active &&
+        mvcc_pruned(domain->mvcc) < mvcc_compacted(domain->mvcc) &&
+        !domain_has_room(domain, 4 * REPLAY_BACKLOG_BYTES);
 
-    store_flush(node->domain.store, on_backlog_flushed, &node->engine);
+    if (awaits_compactions)
+        store_job(domain->store, end_empty_job, on_backlog_flushed,
+                  &node->engine);
+    else
+        store_flush(domain->store, on_backlog_flushed, &node->engine);
+    return awaits_compactions;
 }
 
 static void hook_authorize(void *arg, struct node_request *request)

@@ -63,6 +63,14 @@ void engine_begin_replay(struct engine *engine,
 bool engine_continue_replay(struct engine *engine);
 /* Ends the replay, if there is one. Call it also when a snapshot takes its place. */
 void engine_end_replay(struct engine *engine);
+/* Starts a flush if the store's backlog is at least half of REPLAY_BACKLOG_BYTES, so that
+ * it overlaps with applying. */
+void engine_flush_backlog(struct engine *engine);
+
+/* ---- catch_up.c ---- */
+
+/* Call it after applying. It may leave an update in Raft. */
+void engine_continue_catch_up(struct engine *engine);
 
 /* ---- sync_gate.c ---- */
 

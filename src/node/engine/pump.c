@@ -466,6 +466,7 @@ void engine_pump(struct engine *engine)
     }
     /* This follows the updates, because one with a snapshot ends the replay. */
     more |= engine_continue_replay(engine);
+    engine_continue_catch_up(engine);
     publish_status(engine);
     loop_timer_part(TURN_READS);
     engine_release_barriers(engine);

@@ -10,9 +10,6 @@
 #include "chorad/base/loop_timer.h"
 #include "chorad/base/rare.h"
 
-/* The limit on the newer entries that wait in Raft's log for the end of the replay. */
-#define REPLAY_WAITING_BYTES ((uint64_t)16 << 20)
-
 void engine_begin_replay(struct engine *engine,
                          const struct wal_contents *contents)
 {
@@ -44,30 +41,28 @@ bool engine_has_committed(const struct engine *engine)
            (engine->raft != NULL && raft_has_committed(engine->raft));
 }
 
-bool engine_replay_is_overtaken(const struct engine *engine)
-{
-    return may_replay(engine) &&
-           raft_first_within(engine->raft, REPLAY_WAITING_BYTES) >
-               engine->first_barrier.wal_commit + 1;
-}
-
 void engine_flushed(struct engine *engine)
 {
     atomic_store(&engine->replay.flushing, false);
     wake_up(&engine->wake);
 }
 
-/* The flush starts at half the limit, so that it overlaps with applying. A half-applied entry
- * never waits, because the store flushes only whole entries. */
+void engine_flush_backlog(struct engine *engine)
+{
+    if (!engine->applying &&
+        engine->hooks->unflushed_bytes(engine->arg) >=
+            REPLAY_BACKLOG_BYTES / 2 &&
+        !atomic_exchange(&engine->replay.flushing, true))
+        engine->replay.flush_blocks = engine->hooks->flush(engine->arg);
+}
+
+/* A half-applied entry never waits, because the store flushes only whole entries. */
 static bool replay_awaits_flush(struct engine *engine)
 {
-    uint64_t backlog = engine->hooks->unflushed_bytes(engine->arg);
-
-    if (engine->applying || backlog < REPLAY_BACKLOG_BYTES / 2)
-        return false;
-    if (!atomic_exchange(&engine->replay.flushing, true))
-        engine->hooks->flush(engine->arg);
-    if (backlog < REPLAY_BACKLOG_BYTES)
+    engine_flush_backlog(engine);
+    if (engine->applying || !atomic_load(&engine->replay.flushing) ||
+        (!engine->replay.flush_blocks &&
+         engine->hooks->unflushed_bytes(engine->arg) < REPLAY_BACKLOG_BYTES))
         return false;
     MARK_RARE("engine: replay waits for a flush");
     return true;

@@ -23,9 +23,10 @@ static bool must_drop(const struct peer_api *api,
 
     if (message->type != RAFT_MSG_APP || message->entry_count == 0)
         return false;
+    if (engine_drops_to_catch_up(api->engine, message))
+        return true;
     load.unflushed_bytes = domain_unflushed_bytes(api->domain);
-    load.exceeds_unapplied_bytes =
-        apply_lags(api->engine) || engine_replay_is_overtaken(api->engine);
+    load.exceeds_unapplied_bytes = apply_lags(api->engine);
     return write_decide(WRITE_APPEND, load) == WRITE_REFUSE;
 }
 

@@ -189,10 +189,14 @@ static void flush_done(void *arg, int err)
  *
  * Freed entries are never read back from the WAL; a member that needs them is
  * sent the whole store. A leader therefore keeps up to LACKING_BYTES while a
- * member lacks them. */
+ * member lacks them, within a share of its memory.
+ *
+ * A member that catches up after its startup keeps little more than its backlog. */
 #define ALONE_BYTES ((uint64_t)4 << 20)
 #define CLUSTER_BYTES ((uint64_t)64 << 20)
 #define LACKING_BYTES ((uint64_t)256 << 20)
+#define LACKING_MEMORY_SHARE 4
+#define CATCH_UP_BYTES (REPLAY_BACKLOG_BYTES * 3 / 2)
 
 /* Gives Raft a placeholder snapshot for members that need freed entries. send.c
  * sends an image of the store in its place. */
@@ -226,12 +230,28 @@ struct wal_keep snapshotter_log_limits(const struct snapshotter *snapshotter)
     };
 }
 
+static uint64_t usual_limit_bytes(const struct engine *engine)
+{
+    if (is_alone(&engine->conf))
+        return ALONE_BYTES;
+    return engine_lags_since_startup(engine) ? CATCH_UP_BYTES : CLUSTER_BYTES;
+}
+
+static uint64_t lacking_limit_bytes(const struct node_config *config)
+{
+    uint64_t share = config->memory_bytes / LACKING_MEMORY_SHARE;
+
+    if (share == 0 || share > LACKING_BYTES)
+        return LACKING_BYTES;
+    return share > CLUSTER_BYTES ? share : CLUSTER_BYTES;
+}
+
 /* Returns the first entry to keep under the byte limits. */
 static uint64_t first_by_bytes(const struct snapshotter *snapshotter)
 {
     const struct engine *engine = snapshotter->engine;
     const struct raft *raft = engine->raft;
-    uint64_t max = is_alone(&engine->conf) ? ALONE_BYTES : CLUSTER_BYTES;
+    uint64_t max = usual_limit_bytes(engine);
     uint64_t first;
     uint64_t lacking;
 
@@ -242,7 +262,7 @@ static uint64_t first_by_bytes(const struct snapshotter *snapshotter)
     lacking = snapshotter_first_lacking(snapshotter);
     if (lacking >= first)
         return first;
-    first = raft_first_within(raft, LACKING_BYTES);
+    first = raft_first_within(raft, lacking_limit_bytes(snapshotter->config));
     return lacking > first ? lacking : first;
 }
 

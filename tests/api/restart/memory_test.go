@@ -85,12 +85,19 @@ func restartWithinLimit(t *testing.T, n int) {
 			harness.Must(t, os.RemoveAll(filepath.Join(s.DataDir, "member", "kv")))
 			s.AddArgs("--force-new-cluster")
 		}},
+		{"another loss of the store, with a quota below the size of the WAL", func() {
+			s.Kill()
+			harness.Must(t, os.RemoveAll(filepath.Join(s.DataDir, "member", "kv")))
+			s.AddArgs("--quota-backend-bytes=50000000")
+		}},
 	} {
 		t.Logf("restarting after %s", step.name)
 		step.end()
 		s.Restart(t)
 		requireRewritten(t, s, n)
 	}
+	_, err := pb.NewKVClient(connect(t, s)).Put(patient(t), &pb.PutRequest{Key: key})
+	harness.Must(t, err)
 }
 
 func TestRestartWithinMemoryLimit(t *testing.T) {
@@ -130,4 +137,32 @@ func TestClusterRestartsWithinMemoryLimit(t *testing.T) {
 	if strings.Contains(lagging.Log(), "applying snapshot") {
 		t.Error("the lagging follower was sent a snapshot")
 	}
+}
+
+// The follower has run with little memory, and is needed for the quorum when it returns.
+func TestFollowerCatchesUpWithinMemoryLimit(t *testing.T) {
+	t.Parallel()
+	const before = 20
+	missed := harness.Size(450, 800)
+	cluster := harness.NewCluster(t, harness.Options{}, "", "", "")
+	lagging, others := cluster.Members[2], cluster.Members[:2]
+	lagging.DataDir = filepath.Join(harness.Disk(t), "data")
+	harness.Must(t, cluster.Run())
+	running := rewrite(t, 0, before, lagging)
+	stop(t, lagging)
+	put(t, others[0], "after an election")
+	rewrite(t, before, before+missed, others...)
+	status, err := pb.NewMaintenanceClient(connect(t, others[0])).Status(patient(t), &pb.StatusRequest{})
+	harness.Must(t, err)
+	// Only the leader keeps all the missed entries. Another would send a snapshot.
+	follower := others[0]
+	if status.Leader == status.Header.MemberId {
+		follower = others[1]
+	}
+	t.Logf("the running follower has %d MiB", running>>20)
+	lagging.LimitMemory(t, running+allowance*int64(harness.Slack()))
+	follower.Kill()
+	lagging.Restart(t)
+	put(t, lagging, "with two members")
+	requireRewritten(t, lagging, before+missed)
 }

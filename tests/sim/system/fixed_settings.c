@@ -61,6 +61,25 @@ SIM_WRAP(bool, engine_continue_replay, struct engine *engine)
     return progressed;
 }
 
+/* Makes a follower that catches up drop appends after a few entries. */
+SIM_WRAP(bool, engine_drops_to_catch_up, struct engine *engine,
+         const struct raft_message *append)
+{
+    bool drops;
+
+    in_replay = member_settings.catchup_entries <= 5 ? sim.life : NULL;
+    drops = __real_engine_drops_to_catch_up(engine, append);
+    in_replay = NULL;
+    return drops;
+}
+
+SIM_WRAP(void, engine_continue_catch_up, struct engine *engine)
+{
+    in_replay = member_settings.catchup_entries <= 5 ? sim.life : NULL;
+    __real_engine_continue_catch_up(engine);
+    in_replay = NULL;
+}
+
 SIM_WRAP(uint64_t, domain_unflushed_bytes, const struct domain *domain)
 {
     uint64_t bytes = __real_domain_unflushed_bytes(domain);

@@ -159,6 +159,12 @@ static uint64_t on_unflushed_bytes(void *arg)
     return b->full ? UINT64_MAX : 0;
 }
 
+static bool on_flush(void *arg)
+{
+    (void)arg;
+    return false;
+}
+
 static void on_authorize(void *arg, struct node_request *request)
 {
     struct bench *b = arg;
@@ -196,6 +202,7 @@ static const struct engine_hooks hooks = {
     .runs_chorad = on_runs_chorad,
     .is_removed = on_is_removed,
     .unflushed_bytes = on_unflushed_bytes,
+    .flush = on_flush,
     .authorize = on_authorize,
     .adapt = on_adapt,
     .fatal = on_fatal,
