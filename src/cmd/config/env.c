@@ -67,10 +67,13 @@ static int set_from(const struct flag *flag, const char *name,
     mistake_check_value(config, "environment-variable", name, value);
     if (flag_set(flag, config, value, &why) < 0) {
         if (env_tolerates_invalid(flag)) {
+            const char *hint = strchr(why.text, '\n');
+
             config_warn(
                 config, VARIABLE_IGNORED, "environment-variable", name,
-                "The default of --%s applies, because the value is invalid: %s",
-                flag->name, why.text);
+                "Its value is not valid, so the default of --%s applies.%s%s",
+                flag->name, hint != NULL ? " " : "",
+                hint != NULL ? hint + 1 : "");
             return 0;
         }
         text = quote_text(value);

@@ -11,7 +11,7 @@ func TestVariablesOfOtherPrograms(t *testing.T) {
 	t.Parallel()
 	ignored := []string{"ETCD_BACKUP_RETENTION=7", "ETCD_BACKUP_BASE_INTERVAL=0", "ETCD_BACKUP_S3_ENDPOINT=minio:9000",
 		"ETCD_BACKUP_S3_INSTANCE_ROLE=etcd-backup", "ETCD_BACKUP_URL=https://backup.example/etcd",
-		"ETCD_AUTO_DEFRAG=0 3 * * *", "ETCD_CONSOLE_READ_ONLY=yes",
+		"ETCD_AUTO_DEFRAG=0 3 * * *", "ETCD_AUTO_DEFRAG_THRESHOLD_MEGABYTES=half", "ETCD_CONSOLE_READ_ONLY=yes",
 		"ETCD_DEBUG=on", "ETCD_PROXY=http://proxy:3128"}
 	unknown := []string{"ETCD_BACKUP_DIR=/backups", "ETCD_BACKUP_INTERVAL=60", "ETCD_BACKUP_S3_BUCKET=b",
 		"ETCD_PORT=tcp://10.0.0.1:2379", "ETCD_SERVICE_HOST=10.0.0.1", "ETCD_ROOT_PASSWORD=x"}
@@ -20,7 +20,7 @@ func TestVariablesOfOtherPrograms(t *testing.T) {
 		name, _, _ := strings.Cut(variable, "=")
 		s.AwaitLog(t, `"environment variable is ignored","environment-variable":"`+name+`"`)
 	}
-	s.AwaitLog(t, "The default of --auto-defrag applies, because the value is invalid: ")
+	s.AwaitLog(t, "the default of --auto-defrag-threshold-megabytes applies. Expected a size")
 }
 
 func TestMistakesInFeaturesInUse(t *testing.T) {
