@@ -6,7 +6,14 @@
  * variable is ignored only if that is harmless or leaves an optional feature off. */
 #include "sources.h"
 
+#include "chorad/base/file.h"
+#include "chorad/base/mem.h"
+
 #include <fnmatch.h>
+#include <stdlib.h>
+
+/* ENROLL_HOST, which every managed member's directory has. */
+#define CLUSTER_DIR_MARK "host.json"
 
 static bool is_named(const struct flag *flag, const char *pattern)
 {
@@ -15,7 +22,18 @@ static bool is_named(const struct flag *flag, const char *pattern)
 
 bool env_depends_on_others(const struct flag *flag)
 {
-    return is_named(flag, "@(backup-!(url)|console-*)");
+    return is_named(flag, "@(backup-!(url)|console-*|cluster-dir)");
+}
+
+/* A managed member that has lost its directory must not start as a plain one,
+ * which could found a second cluster. It still has its join URLs. */
+static bool is_managed(const struct config *config, const char *dir)
+{
+    char *mark = mem_printf("%s/" CLUSTER_DIR_MARK, dir);
+    bool managed = config->listen_join_urls.n > 0 || file_exists(mark);
+
+    free(mark);
+    return managed;
 }
 
 const char *env_ignored_because(const struct flag *flag, const char *value,
@@ -31,6 +49,10 @@ const char *env_ignored_because(const struct flag *flag, const char *value,
                    ? "The flag --backup-url applies."
                    : "No backups are taken, because they need a file:// or "
                      "s3:// URL.";
+    if (is_named(flag, "cluster-dir") && value[0] != '\0' &&
+        !is_managed(config, value))
+        return "It names no directory that \"chorad cluster init\" or \"join\" "
+               "has created.";
     if (is_named(flag, "proxy") &&
         fnmatch("@(|on|readonly|off)", value, FNM_EXTMATCH) != 0)
         return "Its value is no mode of etcd's v2 proxy.";

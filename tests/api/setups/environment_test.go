@@ -12,7 +12,7 @@ func TestVariablesOfOtherPrograms(t *testing.T) {
 	ignored := []string{"ETCD_BACKUP_RETENTION=7", "ETCD_BACKUP_BASE_INTERVAL=0", "ETCD_BACKUP_S3_ENDPOINT=minio:9000",
 		"ETCD_BACKUP_S3_INSTANCE_ROLE=etcd-backup", "ETCD_BACKUP_URL=https://backup.example/etcd",
 		"ETCD_AUTO_DEFRAG=0 3 * * *", "ETCD_AUTO_DEFRAG_THRESHOLD_MEGABYTES=half", "ETCD_CONSOLE_READ_ONLY=yes",
-		"ETCD_DEBUG=on", "ETCD_PROXY=http://proxy:3128"}
+		"ETCD_CLUSTER_DIR=" + harness.TempDir(t), "ETCD_DEBUG=on", "ETCD_PROXY=http://proxy:3128"}
 	unknown := []string{"ETCD_BACKUP_DIR=/backups", "ETCD_BACKUP_INTERVAL=60", "ETCD_BACKUP_S3_BUCKET=b",
 		"ETCD_PORT=tcp://10.0.0.1:2379", "ETCD_SERVICE_HOST=10.0.0.1", "ETCD_ROOT_PASSWORD=x"}
 	s := harness.Start(t, harness.Options{Env: append(unknown, ignored...)})
@@ -32,7 +32,7 @@ func TestMistakesInFeaturesInUse(t *testing.T) {
 		{"ETCD_BACKUP_URL=fiel://" + dir, "", "ETCD_BACKUP_URL or --backup-url: "},
 		{"ETCD_CONSOLE_READ_ONLY=yes ETCD_LISTEN_CONSOLE_URLS=http://127.0.0.1:0", "", "invalid value"},
 		{"ETCD_TLS_RECHECK_CONNECTIONS=yes", "", "invalid value"},
-		{"ETCD_CLUSTER_DIR=" + dir + "/lost", "", "--cluster-dir: "},
+		{"ETCD_CLUSTER_DIR=" + dir + "/lost ETCD_LISTEN_JOIN_URLS=https://127.0.0.1:0", "", "--cluster-dir: "},
 		{"ETCD_AUTO_REPAIR=no", "", "invalid value"},
 		{"ETCD_AUTO_REJOIN=yes", "", "invalid value"},
 		{"ETCD_MEMORY_BUDGET_MEGABYTES=256M", "", "invalid value"},
