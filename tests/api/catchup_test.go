@@ -47,6 +47,12 @@ func behind(t *testing.T, cluster *harness.Cluster, s *harness.Server,
 	client := httpClient(t, cluster.Others(s)[0])
 	// The leader sends 2,048 appends without a response, each with up to four of these.
 	write(t, client, "behind", 11000, 100)
+	// A member frees only the entries that its store has flushed, and HashKV waits for a flush.
+	for _, other := range cluster.Others(s) {
+		if _, err := client.HashKV(timeout(t), other.ClientURL, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
 	meanwhile(client)
 }
 
