@@ -302,11 +302,13 @@ static bool hook_flush(void *arg)
         mvcc_pruned(domain->mvcc) < mvcc_compacted(domain->mvcc) &&
         !domain_has_room(domain, 4 * REPLAY_BACKLOG_BYTES);
 
-    if (awaits_compactions)
+    if (awaits_compactions) {
+        store_unthrottle_check(domain->store);
         store_job(domain->store, end_empty_job, on_backlog_flushed,
                   &node->engine);
-    else
+    } else {
         store_flush(domain->store, on_backlog_flushed, &node->engine);
+    }
     return awaits_compactions;
 }
 

@@ -68,7 +68,8 @@ static void resume_leader(struct engine *engine)
     struct raft_message probe = engine->replay.dropped;
 
     engine->replay.dropped.from = RAFT_NONE;
-    if (probe.from != engine->leader || probe.term != engine->term)
+    if (probe.from != engine->leader || probe.term != engine->term ||
+        engine_refusal(engine, &probe) != NULL)
         return;
     MARK_RARE("engine: follower asks for the appends that it has dropped");
     /* After a failure, the next heartbeat has the same effect. */
