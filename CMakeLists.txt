@@ -154,7 +154,7 @@ chorad_module(logrotate base PkgConfig::ZLIB)
 chorad_module(config data_dir logrotate tls json base PkgConfig::YAML)
 chorad_module(discovery client config codec base)
 chorad_module(app config listener services routes console node peer tls json
-  discovery enroll import resolv)
+  discovery enroll resolv)
 # One folder for each family of commands. tool has the table that dispatches to them.
 chorad_module(cli client snapshot json HEADERS cmd/cli.h cmd/connection.h)
 chorad_module(offline cli config mvcc alarm cluster wal identity

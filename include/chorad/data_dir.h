@@ -52,6 +52,7 @@
 #define DATA_STORE_OLD DATA_STORE ".old"
 #define DATA_WAL "member/wal"
 #define DATA_SNAP "member/snap"
+#define DATA_SNAP_README DATA_SNAP "/README"
 #define DATA_ETCD_DB "member/snap/db"
 #define DATA_ETCD_DB_FROZEN DATA_ETCD_DB ".frozen"
 #define DATA_ETCD_DB_STALE DATA_ETCD_DB ".stale"

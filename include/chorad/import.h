@@ -58,9 +58,7 @@ void import_retire(const char *data_dir, uint64_t wal_start);
 
 /* Logs a warning if etcd's database still has its name. */
 void import_warn_if_frozen(const char *data_dir);
-/* Rename etcd's database to db.frozen, and back. Neither replaces a file. They block, and
- * log failures. */
+/* Renames etcd's database to db.frozen. Blocks, and logs failures. */
 void import_hide_database(const char *data_dir);
-void import_reveal_database(const char *data_dir);
 
 #endif

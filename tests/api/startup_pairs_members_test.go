@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -170,8 +169,9 @@ func TestStartupReportsUnregisteredPeerURL(t *testing.T) {
 	s.Kill()
 	s.PeerURL = "http://" + harness.FreeAddress(t)
 	s.Restart(t)
-	awaitCondition(t, s, "Status reports the peer URL", func() bool {
+	s.AwaitLog(t, "peer URL differs from the registered one")
+	awaitCondition(t, s, "Status lists no error", func() bool {
 		status, err := memberStatus(s)
-		return err == nil && strings.Contains(strings.Join(status.Errors, "\n"), "peer URL")
+		return err == nil && len(status.Errors) == 0
 	})
 }

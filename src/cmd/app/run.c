@@ -5,7 +5,6 @@
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
-#include "chorad/import.h"
 #include "chorad/peer.h"
 #include "chorad/repair.h"
 #include "chorad/trace.h"
@@ -290,7 +289,6 @@ int app_run(const struct config *config)
     CHECK(uv_run(&app.loop, UV_RUN_DEFAULT) == 0);
     signals_begin();
     CHECK(uv_loop_close(&app.loop) == 0);
-    import_reveal_database(config->data_dir);
     managed_close(app.managed);
     tracer_close(app.tracer);
     certificates_close(app.client_tls);

@@ -1,8 +1,8 @@
-/* Hides etcd's database from backup jobs while the member runs.
+/* Hides etcd's database from backup jobs while etcd could still use it.
  *
  * etcd can reopen a quiet member's directory for months, and a job that copies
- * member/snap/db would save the same old data all that time. The file is therefore
- * db.frozen while chorad runs, and db when it starts or has stopped. */
+ * member/snap/db would save the same old data all that time. The file therefore becomes
+ * db.frozen, and an operator who returns to etcd renames it back. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -27,14 +27,20 @@ static bool rename_database(const char *data_dir, const char *from_name,
 
 void import_hide_database(const char *data_dir)
 {
+    struct leftover db;
+
+    /* A file that an operator has put there is left for the next startup to report. */
+    if (!file_exists(data_path(data_dir, DATA_ETCD_DB).text) ||
+        leftover_read(data_dir, &db, NULL) < 0 || !db.note.exists ||
+        leftover_is_foreign(&db))
+        return;
     if (rename_database(data_dir, DATA_ETCD_DB, DATA_ETCD_DB_FROZEN))
         log_warn(
-            "renamed etcd's database until this member stops, because a copy "
-            "of it is not a backup",
+            "renamed etcd's database, because a copy of it is not a backup",
             LOG_STR("path", data_path(data_dir, DATA_ETCD_DB_FROZEN).text),
             LOG_STR("remedy",
                     "take backups with `etcdctl snapshot save`; to return to "
-                    "etcd after a crash, rename the file back to db"));
+                    "etcd, see README.chorad in the data directory"));
 }
 
 void import_reveal_database(const char *data_dir)
@@ -51,7 +57,6 @@ void import_warn_if_frozen(const char *data_dir)
                  "a backup",
                  LOG_STR("path", path.text),
                  LOG_STR("remedy",
-                         "take backups with `etcdctl snapshot save`; delete "
-                         "the file unless you may start etcd on this "
-                         "directory again"));
+                         "take backups with `etcdctl snapshot save`; the file "
+                         "will be renamed in a minute"));
 }

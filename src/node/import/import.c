@@ -211,6 +211,9 @@ static int inspect_directory(struct import *t, struct found *found,
     bool unused = false;
     int err = file_check_exists(t->kv.text, &found->store, msg);
 
+    /* A lost store can be rebuilt from etcd's database and the WAL. */
+    if (err == 0 && !found->store)
+        import_reveal_database(config->data_dir);
     if (err == 0)
         err = leftover_read(config->data_dir, &t->own, msg);
     if (err < 0)
@@ -219,7 +222,9 @@ static int inspect_directory(struct import *t, struct found *found,
     found->received = import_db_received(config);
     if (found->store && (found->own || found->received)) {
         err = store_index(t->kv.text, &found->store_index, msg);
-        if (err == 0 && leftover_is_foreign(&t->own))
+        if (err == 0 && (leftover_is_foreign(&t->own) ||
+                         leftover_is_copied_back(config->data_dir, &t->own,
+                                                 found->store_index)))
             return leftover_refuse(config->data_dir, msg);
         found->own = t->own.info.index > found->store_index;
     } else if (found->own) {
@@ -252,10 +257,8 @@ int import_run(const struct import_config *config, struct errmsg *msg)
         .old = data_path(config->data_dir, DATA_STORE_OLD),
         .db = {.fd = -1},
     };
-    int err;
+    int err = import_if_needed(&t, msg);
 
-    import_reveal_database(config->data_dir);
-    err = import_if_needed(&t, msg);
     /* This also removes the leftovers of interrupted startups. No other process
      * is still building a store here, or this one would have tried the same
      * import and found the database locked. */

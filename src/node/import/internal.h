@@ -9,7 +9,7 @@
  * membership.c  applies WAL entries to a list of members
  * note.c        writes and reads README.chorad and member/imported
  * leftover.c    identifies and renames etcd's database beside a store
- * frozen.c      hides that database while the member runs */
+ * frozen.c      hides that database from backup jobs */
 #ifndef CHORAD_IMPORT_INTERNAL_H
 #define CHORAD_IMPORT_INTERNAL_H
 
@@ -138,10 +138,18 @@ int leftover_read(const char *data_dir, struct leftover *db,
                   struct errmsg *msg);
 /* Returns whether the file is a saved snapshot, or older than the imported database. */
 bool leftover_is_foreign(const struct leftover *db);
+/* Returns whether the file is an older database that has appeared since the last startup. */
+bool leftover_is_copied_back(const char *data_dir, const struct leftover *db,
+                             uint64_t store_index);
 /* Returns ERR_EXISTS, with the error for such a file. */
 int leftover_refuse(const char *data_dir, struct errmsg *msg);
 /* Updates the note and README.chorad for a file that is not foreign. */
 void leftover_accept(const struct import_config *config,
                      const struct leftover *db, bool imported);
+
+/* ---- frozen.c ---- */
+
+/* Renames db.frozen to db, unless that exists. */
+void import_reveal_database(const char *data_dir);
 
 #endif

@@ -3,9 +3,9 @@
  *   etcd's own  It was imported, and etcd may have continued it since. It is kept for etcd
  *               while that can reopen the directory (frozen.c), and then becomes db.stale.
  *   empty       etcd and etcdutl create one if there is none. It is removed.
- *   foreign     A saved snapshot, or a database that is older than the imported one. An
- *               operator may have copied it there to restore it. Startup fails, and the
- *               file is never touched.
+ *   foreign     A saved snapshot, or a database that is older than the imported one or,
+ *               if there is none, than the store. An operator may have copied it there
+ *               to restore it. Startup fails, and the file is never touched.
  *
  * Any other file counts as etcd's own, with a warning: its note may be lost, or an etcd
  * before 3.7 may have created it in a failed startup. */
@@ -75,6 +75,15 @@ bool leftover_is_foreign(const struct leftover *db)
             (db->is_readable && db->info.index < db->note.index));
 }
 
+/* A startup that writes member/snap/README also notes any database that is there. */
+bool leftover_is_copied_back(const char *data_dir, const struct leftover *db,
+                             uint64_t store_index)
+{
+    return !db->note.exists && !db->is_empty && db->info.index > 0 &&
+           db->info.index <= store_index &&
+           file_exists(data_path(data_dir, DATA_SNAP_README).text);
+}
+
 int leftover_refuse(const char *data_dir, struct errmsg *msg)
 {
     return err_set(
@@ -87,10 +96,47 @@ int leftover_refuse(const char *data_dir, struct errmsg *msg)
         data_dir);
 }
 
+/* Keeps the files of earlier renames. */
+static int rename_to_stale(const char *data_dir, const char *name,
+                           struct errmsg *msg)
+{
+    struct data_path from = data_path(data_dir, name);
+    struct data_path to = data_path(data_dir, DATA_ETCD_DB_STALE);
+    int err;
+
+    for (int i = 1; i < STALE_NAMES_MAX && file_exists(to.text); i++) {
+        char *numbered = mem_printf(DATA_ETCD_DB_STALE ".%d", i);
+
+        to = data_path(data_dir, numbered);
+        free(numbered);
+    }
+    err = file_rename_durably(from.text, to.text, msg);
+    if (err == 0)
+        log_warn("renamed etcd's database, which is out of date; etcd can no "
+                 "longer start from it",
+                 LOG_STR("from", from.text), LOG_STR("path", to.text),
+                 LOG_STR("remedy",
+                         "take backups with `etcdctl snapshot save`; to return "
+                         "to etcd, use `chorad export`"));
+    return err;
+}
+
+/* etcd can rebuild its database from a complete WAL. The hidden one is then the older. */
+static void retire_superseded(const char *data_dir)
+{
+    struct errmsg msg = {""};
+
+    if (file_exists(data_path(data_dir, DATA_ETCD_DB).text) &&
+        file_exists(data_path(data_dir, DATA_ETCD_DB_FROZEN).text) &&
+        rename_to_stale(data_dir, DATA_ETCD_DB_FROZEN, &msg) < 0)
+        log_warn("failed to retire etcd's database",
+                 LOG_STR("error", msg.text));
+}
+
 void leftover_accept(const struct import_config *config,
                      const struct leftover *db, bool imported)
 {
-    struct data_path path = data_path(config->data_dir, DATA_ETCD_DB);
+    struct data_path path = data_path(config->data_dir, db->name);
     bool changed = !db->note.exists || db->note.index != db->info.index;
     struct errmsg msg = {""};
 
@@ -104,6 +150,7 @@ void leftover_accept(const struct import_config *config,
                                    "it, use `chorad snapshot restore`"));
     if (!db->is_readable)
         return;
+    retire_superseded(config->data_dir);
     if ((changed || db->note.file_bytes != db->file_bytes) &&
         import_note_write(config->data_dir, db->info.index, db->file_bytes,
                           &msg) < 0)
@@ -112,31 +159,6 @@ void leftover_accept(const struct import_config *config,
     if (imported || changed ||
         !file_exists(data_path(config->data_dir, DATA_README).text))
         import_write_readme(config, &db->info);
-}
-
-/* Keeps the files of earlier renames. */
-static int rename_leftover(const char *data_dir, const struct leftover *db,
-                           struct errmsg *msg)
-{
-    struct data_path from = data_path(data_dir, db->name);
-    struct data_path to = data_path(data_dir, DATA_ETCD_DB_STALE);
-    int err;
-
-    for (int i = 1; i < STALE_NAMES_MAX && file_exists(to.text); i++) {
-        char *name = mem_printf(DATA_ETCD_DB_STALE ".%d", i);
-
-        to = data_path(data_dir, name);
-        free(name);
-    }
-    err = file_rename_durably(from.text, to.text, msg);
-    if (err == 0)
-        log_warn("renamed etcd's database, which is out of date and can be "
-                 "deleted; etcd can no longer start on this directory",
-                 LOG_STR("from", from.text), LOG_STR("path", to.text),
-                 LOG_STR("remedy",
-                         "take backups with `etcdctl snapshot save`; to return "
-                         "to etcd, use `chorad export`"));
-    return err;
 }
 
 static int remove_empty_leftover(const char *data_dir,
@@ -188,7 +210,7 @@ void import_retire(const char *data_dir, uint64_t wal_start)
     if (err == 0 && db.exists) {
         if (!is_due_for_rename(data_dir, &db, wal_start))
             return;
-        err = rename_leftover(data_dir, &db, &msg);
+        err = rename_to_stale(data_dir, db.name, &msg);
     }
     if (err == 0 && db.note.exists)
         err = import_note_end(data_dir, &msg);

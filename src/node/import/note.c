@@ -35,9 +35,10 @@ static const char imported_readme[] =
     "  older etcd  until the cluster version changes, which it does when the\n"
     "              last such member leaves, or until chorad removes that part\n"
     "              of the WAL or receives a snapshot from its leader\n\n"
-    "While chorad runs, the database is named db.frozen, so that no backup\n"
-    "job copies it. If chorad did not stop cleanly, rename it to db before\n"
-    "you start etcd.\n\n"
+    "Use the version of etcd that ran here last. After a minute, chorad\n"
+    "renames the database so that no backup job copies it. Stop chorad and\n"
+    "rename it back before you start etcd:\n\n"
+    "  mv member/snap/db.frozen member/snap/db\n\n"
     "Later, chorad renames the database to db.stale. etcd then exits with an\n"
     "error such as \"failed to find database snapshot file\".\n";
 

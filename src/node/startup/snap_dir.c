@@ -12,7 +12,6 @@
 
 #include <string.h>
 
-#define SNAP_README DATA_SNAP "/README"
 #define SNAP_MARKER DATA_STORE "/has-snap"
 
 static const char snap_readme[] =
@@ -77,10 +76,11 @@ void boot_mark_snap_dir(const struct boot *boot)
     int err = file_make_dirs(boot->startup->snapshotter->dir, &msg);
 
     if (err == 0)
-        err = write_if_missing(data_path(data_dir, SNAP_README).text,
+        err = write_if_missing(data_path(data_dir, DATA_SNAP_README).text,
                                snap_readme, &msg);
     if (err == 0)
         err = write_if_missing(data_path(data_dir, SNAP_MARKER).text, "", &msg);
     if (err < 0)
-        log_warn("failed to write " SNAP_README, LOG_STR("error", msg.text));
+        log_warn("failed to write " DATA_SNAP_README,
+                 LOG_STR("error", msg.text));
 }

@@ -90,7 +90,7 @@ func TestStaleDatabaseIsRefusedAndRenamed(t *testing.T) {
 }
 
 // A quiet cluster can take months to write a snapshot record.
-func TestDatabaseIsHiddenWhileRunning(t *testing.T) {
+func TestDatabaseIsHiddenAfterAMinute(t *testing.T) {
 	t.Parallel()
 	s := takeOver(t)
 	hidden := database(s) + ".frozen"
@@ -101,22 +101,36 @@ func TestDatabaseIsHiddenWhileRunning(t *testing.T) {
 		t.Fatal(s.LogTail(20))
 	}
 	requireCommandsRefuse(t, hidden)
+	switchTo(t, s, harness.Chorad(t))
+	stop(t, s)
+	harness.Must(t, os.Rename(hidden, database(s)))
 	switchTo(t, s, harness.Tool(t, "etcd"))
 	requireKeys(t, s, 20)
+}
 
-	// After a kill, the next startup restores the name.
-	switchTo(t, s, harness.Chorad(t))
-	s.Kill()
+func TestHiddenDatabaseRebuildsAndIsRetired(t *testing.T) {
+	t.Parallel()
+	s := takeOver(t)
+	hidden := database(s) + ".frozen"
+	stop(t, s)
 	harness.Must(t, os.Rename(database(s), hidden))
-	s.SetArgs("--snapshot-count=100")
+	harness.Must(t, os.RemoveAll(filepath.Join(s.DataDir, "member/kv")))
 	s.Restart(t)
+	requireKeys(t, s, 20)
+
+	// etcd rebuilds its database from the WAL, beside the hidden one.
+	stop(t, s)
+	harness.Must(t, os.Rename(database(s), hidden))
+	switchTo(t, s, harness.Tool(t, "etcd"))
+	s.SetArgs("--snapshot-count=100")
+	switchTo(t, s, harness.Chorad(t))
+	if exists(hidden) || !exists(database(s)+".stale") {
+		t.Fatal("the older database has not become db.stale")
+	}
+
 	harness.Must(t, os.Rename(database(s), hidden))
 	fill(t, s, 20, 140, 1, 10)
-	s.AwaitLog(t, "etcd can no longer start")
-	stop(t, s)
-	if exists(database(s)) || exists(hidden) || !exists(database(s)+".stale") {
-		t.Fatal("the hidden database has not become db.stale")
-	}
+	harness.Await(t, "the second rename", func() bool { return exists(database(s) + ".stale.1") })
 }
 
 // An earlier release left the database in place, and wrote only README.chorad.
@@ -157,8 +171,12 @@ func TestCopiedSnapshotStopsStartup(t *testing.T) {
 	stop(t, s)
 	requireRefusal(t, s, foreign)
 
-	// A database without a checksum may be what an old etcd has left in a failed startup.
+	// A copy of etcd's database file has no checksum, but is older than the store.
 	copyFile(t, kept, database(s))
+	requireRefusal(t, s, foreign)
+
+	// In a directory of an earlier release, it may be the imported one.
+	harness.Must(t, os.Remove(filepath.Join(s.DataDir, "member/snap/README")))
 	s.Restart(t)
 	s.AwaitLog(t, "chorad uses only its own store")
 	requireKeys(t, s, 60)
