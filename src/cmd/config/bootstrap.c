@@ -37,8 +37,7 @@ static bool have_same_addresses(const struct url_list *a,
     if (left == NULL && right == NULL)
         return true;
     err_set(msg, ERR_INVALID, "resolved urls: \"%s\" != \"%s\"",
-            (left != NULL ? left : a->items)->text,
-            (right != NULL ? right : b->items)->text);
+            left != NULL ? left->text : "", right != NULL ? right->text : "");
     return false;
 }
 
