@@ -51,7 +51,9 @@ def parse_steps(args: list[str]) -> Tier:
     for arg in args:
         if arg not in TIERS and arg not in plan.STEPS:
             sys.exit(f"error: unknown step or option: {arg} (try --help)")
-    return [phase for arg in args for phase in TIERS.get(arg, [[Lane(arg)]])]
+    tier = [phase for arg in args for phase in TIERS.get(arg, [[Lane(arg)]])]
+    # The step `seeds` begins with the same seeds.
+    return schedule.without(tier, "seeds-quick") if "--extended" in args else tier
 
 
 def parse(args: list[str]) -> tuple[Tier, Progress]:

@@ -24,6 +24,11 @@ def step_names(tier: Tier) -> list[str]:
     return [name for phase in tier for lane in phase for name in lane.steps.split()]
 
 
+def without(tier: Tier, step: str) -> Tier:
+    return [[Lane(" ".join(name for name in lane.steps.split() if name != step), lane.background)
+             for lane in phase] for phase in tier]
+
+
 def _run_lane(shared: Context, lane: Lane, find: Callable[[str], Step], progress: Progress) -> None:
     for name in lane.steps.split():
         report = shared.report.for_step()
