@@ -12,18 +12,21 @@
 #include <string.h>
 #include <time.h>
 
+static bool lists_url(const struct url_list *list, const struct url *url)
+{
+    for (size_t i = 0; i < list->n; i++)
+        if (url_same(url->text, list->items[i].text))
+            return true;
+    return false;
+}
+
 /* Returns the first URL of `a` that equals none of `b`, or NULL. */
 static const struct url *find_unmatched(const struct url_list *a,
                                         const struct url_list *b)
 {
-    for (size_t i = 0; i < a->n; i++) {
-        size_t j = 0;
-
-        while (j < b->n && !url_same(a->items[i].text, b->items[j].text))
-            j++;
-        if (j == b->n)
+    for (size_t i = 0; i < a->n; i++)
+        if (!lists_url(b, &a->items[i]))
             return &a->items[i];
-    }
     return NULL;
 }
 
@@ -154,14 +157,9 @@ static char *missing_urls(const struct url_list *a, const struct url_list *b,
     struct url_list missing = {0};
     char *text = NULL;
 
-    for (size_t i = 0; i < a->n; i++) {
-        bool found = false;
-
-        for (size_t j = 0; j < b->n; j++)
-            found = found || url_same(a->items[i].text, b->items[j].text);
-        if (!found)
+    for (size_t i = 0; i < a->n; i++)
+        if (!lists_url(b, &a->items[i]))
             urls_add(&missing, &a->items[i]);
-    }
     if (missing.n > 0)
         text = urls_join(&missing, prefix);
     urls_close(&missing);
