@@ -351,11 +351,11 @@ static void on_socket_closed(uv_handle_t *handle)
 
     if (conn->then != NULL)
         conn->then(conn->arg);
-    /* net_handle_closed comes last, because the last handle to close lets the
-     * net's shutdown proceed. */
     if (conn->tls != NULL)
         conn_tls_free(conn->tls);
     free(conn);
+    /* This call comes last, because closing the last handle lets the net's
+     * shutdown proceed. */
     net_handle_closed(net);
 }
 

@@ -203,7 +203,8 @@ static bool add_address(struct dial *dial, const char *text)
     bool numeric = uv_ip4_addr(text, dial->port, &address->in4) == 0 ||
                    uv_ip6_addr(text, dial->port, &address->in6) == 0;
 
-    /* libuv knows only the names of interfaces, not their indexes. */
+    /* uv_ip6_addr understands a zone that is an interface name (%eth0), but not
+     * one that is an index (%2). */
     if (numeric && address->any.sa_family == AF_INET6)
         address->in6.sin6_scope_id = address_scope(text);
     dial->address_count += numeric;

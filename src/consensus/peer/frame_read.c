@@ -207,7 +207,6 @@ static int give_entries(struct frame_reader *r, struct bytes in,
     err = read_entries(r, in, count, &end);
     if (err < 0)
         return err;
-    /* The commit index follows the last entry. */
     m.commit = be_get_u64(end);
     m.entries = r->entries;
     m.entry_count = count;

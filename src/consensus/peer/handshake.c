@@ -119,8 +119,8 @@ static void recheck_later(struct conn_tls *t)
 }
 
 /* Validates the peer's certificate again, and closes the connection if that
- * fails. This can run on the loop, because members have few connections and it
- * takes a fraction of a millisecond. */
+ * fails. Unlike a handshake step, this runs on the loop, because members have
+ * few connections. */
 static void recheck_member(struct conn_tls *t)
 {
     struct errmsg msg = {""};
@@ -279,8 +279,8 @@ static void on_step(struct net_work *work)
     loop_timer_part(before);
 }
 
-/* Queues a handshake step. Outbound connections go first, so that inbound ones
- * from unknown clients cannot delay them. */
+/* Queues a handshake step. Outbound connections go first, so that they do not
+ * queue behind inbound ones from unknown clients. */
 static void want_step(struct conn_tls *t)
 {
     struct list *waiting = &t->net->tls->waiting;

@@ -7,8 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Maximum bytes that are read and discarded after the last response. Reading on
- * lets the client see the response instead of a connection reset. */
+/* Maximum bytes that are read and discarded after the last response. Closing
+ * with unread input would reset the connection, and the client might not see
+ * the response. */
 #define LINGER_MAX ((size_t)1 << 20)
 
 static void on_inbound_data(void *arg, struct bytes in);

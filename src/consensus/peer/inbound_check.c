@@ -172,7 +172,8 @@ static void refuse_removed(struct inbound *inbound, uint64_t from)
 
 /* Refuses a request with a revoked certificate. A removed member's stream
  * request still gets 410, so that a member that was down during its removal
- * learns of it and exits. One that a restore has replaced gets 412. */
+ * learns of it and exits. A stream request with another cluster id, as from a
+ * member that a restore has replaced, still gets 412. */
 static bool check_certificate(struct inbound *inbound)
 {
     const struct peers_config *config = &inbound->peers->config;

@@ -45,7 +45,8 @@ static void deliver_posted(struct inbound *inbound, struct raft_message *m)
         respond_plain(inbound, 500, "error processing raft message\n");
         return;
     }
-    /* Another process may have replaced the sender while the body arrived. */
+    /* The check is repeated, because another process may have been accepted for
+     * the sender's member id while the body arrived. */
     if (!inbound_check_process(inbound))
         return;
     if (peer != NULL)

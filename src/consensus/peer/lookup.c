@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Records that match admit a peer for this long without a new query. */
+/* How long cached DNS records that match admit a peer without a new query. */
 #define MATCH_MS 60000
 /* A result that does not match is queried again after this long, because the
  * peer's DNS record may appear at any moment. */
@@ -34,8 +34,8 @@ static bool records_match(const struct lookup_query *q,
            0;
 }
 
-/* Records a failed query for the text of a refusal. The failure for one of the
- * certificate's names replaces that for the peer's address, which says little
+/* Saves the error of a failed query for the text of a refusal. An error for one
+ * of the certificate's names takes precedence over that of the reverse lookup,
  * because many networks have no reverse records. */
 static void note_query_error(const struct lookup_query *q,
                              enum dns_status status)

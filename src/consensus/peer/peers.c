@@ -79,8 +79,8 @@ static void on_peers_soon(uv_idle_t *idle)
 /* ---- sending ------------------------------------------------------------- */
 
 /* Queues the message on a stream, or on the pipeline if no suitable stream is
- * open. As etcd expects, appends use their own stream, so that no heartbeat
- * waits behind a large one. */
+ * open. As in etcd, appends use their own stream if it is open, so that
+ * heartbeats do not wait behind a large append. */
 static bool push_message(struct peer *peer, struct raft_message *message)
 {
     struct stream_writer *msgapp = &peer->writers[FRAME_MSGAPP];
@@ -218,7 +218,8 @@ struct peers *peers_open(const struct peers_config *config)
     struct peers *peers = mem_zalloc(sizeof(*peers));
     int err;
 
-    /* Timeouts count from the loop's time, which is old after a long startup. */
+    /* Timeouts count from libuv's cached time, which is stale after a long
+     * startup. */
     uv_update_time(config->loop);
     peers->config = *config;
     peers->snap_dir = mem_strdup(config->snap_dir);
@@ -235,8 +236,6 @@ struct peers *peers_open(const struct peers_config *config)
     CHECK(err == 0);
     peers->before_poll.data = peers;
     net_handle_opened(&peers->net);
-    /* The messages queued in a loop iteration are written before the loop
-     * polls. */
     err = uv_prepare_start(&peers->before_poll, on_peers_before_poll);
     CHECK(err == 0);
     err = uv_idle_init(config->loop, &peers->soon);
@@ -275,8 +274,8 @@ static void on_peers_handle_closed(uv_handle_t *handle)
 void peers_close(struct peers *peers, void (*closed)(void *arg), void *arg)
 {
     CHECK(!peers->closing);
-    /* The streams are flushed once more, so that queued messages, such as that
-     * of a leadership transfer, are still sent. */
+    /* The streams are flushed once more, so that queued messages, such as the
+     * MsgTimeoutNow of a leadership transfer, are still sent. */
     for (struct peer *peer = peers->list; peer != NULL; peer = peer->next) {
         stream_writer_flush(&peer->writers[FRAME_MESSAGE]);
         stream_writer_flush(&peer->writers[FRAME_MSGAPP]);

@@ -59,8 +59,8 @@ void peer_note_dial(struct peer *peer, bool works)
 
 void peer_unreachable(struct peer *peer)
 {
-    /* The report is deferred to the next flush, so that Raft gets it once and
-     * is not reentered. */
+    /* The report is deferred to the next flush, so that Raft gets one report
+     * for several losses and is not reentered. */
     peer->unreachable = true;
     peers_flush_soon(peer->peers);
 }

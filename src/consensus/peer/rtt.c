@@ -172,7 +172,8 @@ static void on_probe_due(struct net_timer *timer)
                                .response_max = RESPONSE_MAX,
                                .timeout_ms = rtt->peer->peers->limits.read_ms,
                                .done = on_probe_done};
-    /* Dial again, because a firewall may keep open connections and block new ones. */
+    /* Idle connections are closed so that the probe dials a new one. A firewall
+     * may pass open connections and block new ones. */
     conn_pool_forget(&rtt->peer->raft_pool);
     exchange_start(&rtt->peer->raft_pool, &rtt->x);
 }

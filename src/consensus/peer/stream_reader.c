@@ -22,8 +22,9 @@
 /* The timeout for opening a stream stops doubling once it has reached this
  * value. */
 #define ATTEMPT_MAX_MS 10000
-/* A peer normally decides about a new process within one round trip. Until then, its
- * WIRE_UNDECIDED is no failure, and the request is repeated soon. */
+/* A peer responds with WIRE_UNDECIDED while it checks which process has this
+ * member's id. The request is then repeated after UNDECIDED_MS, up to
+ * UNDECIDED_MAX times, before that response counts as a failure. */
 #define UNDECIDED_MS 20
 #define UNDECIDED_MAX 40
 

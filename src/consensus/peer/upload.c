@@ -243,8 +243,8 @@ static void on_upload_written(void *arg)
     struct upload *u = arg;
     struct peers *peers = u->peers;
 
-    /* The receiver builds a store from the image before it responds, which may
-     * take minutes. */
+    /* A chorad receiver builds a store from the image before it responds, which
+     * may take minutes. */
     if (u->sent_all) {
         conn_limit(u->conn, 0, 0);
         net_timer_set(&peers->net, &u->timer, peers->limits.upload_response_ms);

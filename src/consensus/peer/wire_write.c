@@ -9,7 +9,6 @@
 
 /* Appends the headers that identify the sender, with Go's canonical
  * capitalization. */
-
 static void put_identity(struct buf *out, const struct wire_identity *self)
 {
     /* A request from peer_fetch has no member id, and omits these headers. */

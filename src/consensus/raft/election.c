@@ -9,8 +9,6 @@
  * change might remove this member from the voters. */
 static bool has_unapplied_conf_change(const struct raft *r)
 {
-    /* The scan is usually short, because few committed entries are
-     * unapplied. */
     for (uint64_t i = r->log.applied + 1; i <= r->log.committed; i++)
         if (rlog_at(&r->log, i)->type != RAFT_ENTRY_NORMAL)
             return true;
@@ -176,8 +174,8 @@ static void handle_vote_response(struct raft *r, const struct raft_message *m)
     enum vote_result result = tracker_tally(&r->trk, &granted, &rejected);
     INFO(r, "%" PRIx64 " has received %u %s votes and %u vote rejections",
          r->id, granted, name, rejected);
-    /* Too many voters have rejected the request for the remaining votes to form
-     * a quorum. */
+    /* The vote is lost once so many voters have rejected the request that the
+     * others cannot form a quorum. */
     if (result == VOTE_LOST) {
         MARK_RARE("raft: majority rejects a candidate");
         core_become_follower(r, r->term, RAFT_NONE);

@@ -161,7 +161,6 @@ static int handle_proposal(struct raft *r, const struct raft_message *m)
              r->id, r->term);
         return ERR_AGAIN;
     }
-    /* The error lets the caller retry on another member. */
     if (r->config.disable_proposal_forwarding) {
         INFO(r,
              "%" PRIx64 " not forwarding to leader %" PRIx64 " at term %" PRIu64

@@ -28,7 +28,7 @@ static void handle_rejection(struct raft *r, struct progress *pr,
                    .index;
     if (!progress_decrease(pr, m->index, next))
         return;
-    /* If `next` did not decrease, the member has lost entries that it
+    /* If `pr->next` did not decrease, the member has lost entries that it
      * acknowledged. It would reject the same probe again, so the probe is not
      * repeated at once. The next heartbeat response repeats it at the
      * latest. */

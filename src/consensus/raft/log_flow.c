@@ -74,8 +74,8 @@ void rlog_stable_snapshot_to(struct rlog *log, uint64_t index)
 /* Returns the highest index that may be applied. A committed entry is on the
  * disks of a quorum, so it need not wait for the local disk. It does wait while
  * max_unstable_size bytes or a configuration change are unsynced. A crash must
- * not undo an applied change, or the member would restart with the previous
- * voters. */
+ * not undo an applied configuration change, or the member would restart with
+ * the previous voters. */
 static uint64_t max_appliable(const struct rlog *log, bool allow_unstable)
 {
     if (allow_unstable || log->committed < log->offset ||

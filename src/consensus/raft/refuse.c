@@ -203,7 +203,9 @@ static const char *wrong_restore(const struct raft *r,
 /* Returns true if a heartbeat commits an entry that this member lacks. A
  * heartbeat's commit index is at most the index that this member acknowledged
  * in the leader's term. Those entries and that term are on this member's disk,
- * unless it has lost data. */
+ * unless it has lost data. A log that is long enough can still lack one of
+ * them: `r->rejected` is an entry of the leader that an append found
+ * missing. */
 static bool commits_missing_entry(const struct raft *r,
                                   const struct raft_message *m)
 {

@@ -205,8 +205,7 @@ int raft_step(struct raft *r, const struct raft_message *m)
     bool from_disk = m->type == RAFT_MSG_STORAGE_APPEND_RESP &&
                      m->from == RAFT_APPEND_THREAD;
     /* Of the local message types, only the completion of a disk write is
-     * accepted here. The others have API functions of their own, and a peer
-     * must not be able to send them. */
+     * accepted here. A peer must not be able to trigger the others. */
     if (raft_message_is_local(m->type) && !from_disk)
         return ERR_INVALID;
     if (!well_formed(r, m))

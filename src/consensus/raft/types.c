@@ -17,8 +17,8 @@ struct raft_entry raft_entry_new(enum raft_entry_type type, const void *data,
         memcpy(entry.owner->data, data, len);
         entry.data = entry.owner->data;
         entry.len = (uint32_t)len;
-        /* An empty payload is encoded differently from an absent one. */
     } else if (data != NULL) {
+        /* An empty payload is encoded differently from an absent one. */
         entry.data = (const uint8_t *)"";
     }
     return entry;

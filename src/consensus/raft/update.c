@@ -56,8 +56,8 @@ bool raft_has_committed(const struct raft *r)
 
 /* ---- appends ------------------------------------------------------------- */
 
-/* Returns a raft_append with nothing to write yet. These structs and their
- * arrays are reused, because nearly every update has one. */
+/* Returns an empty raft_append. These structs and their arrays are reused,
+ * which saves allocations in each update that has one. */
 static struct raft_append *new_append(struct raft *r)
 {
     struct raft_append *append = r->spare;

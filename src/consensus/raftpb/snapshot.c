@@ -54,8 +54,7 @@ static int ids_get(struct raft_ids *set, const struct pb_field *f)
         raft_ids_add(set, f->value);
         return 0;
     }
-    /* In proto3's packed encoding, one length-delimited field holds all the
-     * ids. */
+    /* In the packed encoding, one length-delimited field holds all the ids. */
     if (f->wire != PB_LEN)
         return 0;
     const uint8_t *at = f->bytes.data;
@@ -114,8 +113,6 @@ static size_t metadata_size(const struct raft_snapshot *snapshot)
            pb_number_size(3, snapshot->term);
 }
 
-/* Each nested message is preceded by its length, so the innermost size is
- * computed first. */
 size_t raftpb_snapshot_size(const struct raft_snapshot *snapshot)
 {
     size_t metadata = metadata_size(snapshot);

@@ -163,8 +163,8 @@ static bool is_recorded(const struct wal *wal)
 
 /* Writes the hard state before `entry`, unless it is already recorded. A torn
  * write must not leave an entry without the term in which it was accepted. The
- * commit index is capped, because it must never precede the entries that it
- * commits. */
+ * commit index is capped below `entry`, because a torn write must not leave a
+ * commit index without its entries either. */
 static void append_state_before(struct wal *wal, const struct raft_entry *entry)
 {
     uint64_t commit = wal->hard_state.commit;
@@ -183,8 +183,8 @@ static int append_entries(struct wal *wal, const struct raft_entry *entries,
         const struct raft_entry *entry = &entries[i];
         uint8_t *p;
 
-        /* A configuration change must follow the commit index that covers the
-         * previous change. Otherwise, after a torn write, this member might
+        /* A configuration change is written after the hard state that commits
+         * the previous change. Otherwise, after a torn write, this member might
          * apply neither change and lead with an outdated configuration. */
         if (i > 0 && entry->type != RAFT_ENTRY_NORMAL &&
             wal->hard_state.commit >= entries[0].index) {

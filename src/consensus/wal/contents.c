@@ -1,5 +1,6 @@
-/* Collects the entries of a replay, within the limits of `tail_only`, and gives access to
- * them whether they were kept or skipped. */
+/* Collects the entries of a replay and gives access to them. With `tail_only`,
+ * older committed entries are skipped: they are dropped from memory, and read
+ * from their segments again when needed. */
 #include "map.h"
 
 #include "chorad/base/rare.h"
@@ -7,7 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The memory that a kept entry takes beyond its payload, here and in Raft's log. */
+/* Estimated memory that a kept entry takes beyond its payload, here and in
+ * Raft's log. */
 #define KEPT_OVERHEAD_BYTES 128
 
 void wal_contents_close(struct wal_contents *contents)
@@ -156,8 +158,9 @@ static uint64_t committed_after(const struct wal_replay_run *run,
     return commit > index ? commit - index : 0;
 }
 
-/* An entry whose term is lower than its predecessor's is kept, so that Raft refuses the
- * log. */
+/* Returns true if the entry may be dropped from memory. An entry whose term is
+ * lower than its predecessor's is kept, so that raft_new sees it and refuses
+ * the log. */
 static bool may_skip_entry(const struct wal_replay_run *run,
                            const struct raft_entry *entry)
 {
@@ -207,8 +210,9 @@ void wal_run_add_entry(struct wal_replay_run *run, struct raft_entry entry,
     const struct wal_options *options = &run->replay->options;
     struct wal_contents *c = run->contents;
 
-    /* An entry that may stay gets its own buffer. A reference to the window would also keep
-     * the records around it, which the limit does not count. */
+    /* With `tail_only`, an entry that may be kept to the end gets its own
+     * buffer. A reference to the reader's window would also keep the records
+     * around the entry in memory, and `keep.bytes` does not count those. */
     if (entry.len > 0 && options->tail_only &&
         committed_after(run, entry.index) <= options->keep.entries) {
         entry.owner = shared_new(entry.len);

@@ -179,8 +179,8 @@ static int enter_segment(struct wal_cursor *c, struct wal_name name,
     free(c->path);
     c->name = name;
     c->path = wal_segment_path(c->dir, name);
-    /* The segment is never read as `last`, because the check for a torn write
-     * would load the rest of the file. */
+    /* No segment is read as `last`, so an invalid record is always an error and
+     * never a torn write. read_again decides whether to retry. */
     wal_reader_next_segment(&c->reader, &c->direct.source, false);
     return reload_segment(c, msg);
 }
@@ -193,8 +193,8 @@ static int read_again(struct wal_cursor *c, struct wal_record *record,
 {
     struct wal_name name;
     bool complete;
-    /* The successor is looked up before the read, because only a segment that
-     * already has one can no longer grow. */
+    /* The next segment is looked up before the read. If it exists, the current
+     * segment has stopped growing, so the read sees all of it. */
     int err = find_next_segment(c, &name, &complete, msg);
 
     *got = false;

@@ -9,7 +9,9 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Bounds the bytes that are read to reach an entry. The map takes 20 kB for each GB of WAL. */
+/* Approximate maximum size of an extent, which bounds the bytes that are read
+ * to reach an entry. Extents of this size take about 20 kB of memory for each
+ * GB of WAL. */
 #define EXTENT_BYTES ((uint64_t)4 << 20)
 
 struct wal_map *wal_map_new(const char *dir)
@@ -132,7 +134,8 @@ static int enter_extent(struct wal_reread *r, const struct wal_extent *extent,
     if (r->source.fd < 0)
         return err_errno(msg, errno, "%s", r->path);
     err = wal_source_file(&r->source, r->path, r->source.fd, msg);
-    /* The writer may append to the segment or truncate it, but not before this offset. */
+    /* Reading stops at the extent's end. The writer may append to the segment
+     * or truncate it, but only after that offset. */
     r->source.size = extent->end;
     wal_reader_init(&r->reader, &r->source, false);
     r->reader.offset = extent->offset;

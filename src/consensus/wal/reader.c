@@ -207,7 +207,9 @@ static int check_record_length(struct wal_reader *r, uint64_t announced,
     return 0;
 }
 
-/* Detects a valid record behind a damaged frame, which may understate its length. */
+/* Reports damage if the record is valid at the length that its own fields give,
+ * and the frame gives another. The frame's length may be too short, so the
+ * record is loaded again. */
 static int check_own_length(struct wal_reader *r, uint64_t announced,
                             struct errmsg *msg)
 {
@@ -410,8 +412,9 @@ static int read_wal_record(struct wal_reader *r, struct wal_record *record,
 
 /* ---- holes --------------------------------------------------------------- */
 
-/* Sets *synced to the highest offset that a mark after the last valid record states as
- * synced, or to 0. Reads the rest of the file once, one window at a time. */
+/* Searches the rest of the file, after the last valid record, for sync marks.
+ * Sets *synced to the highest synced offset that one of them states, or to
+ * 0. */
 static int find_synced_offset(struct wal_reader *r, uint64_t *synced,
                               struct errmsg *msg)
 {

@@ -181,9 +181,9 @@ static int find_snapshot(struct wal_replay *replay,
                        : last.commit);
 }
 
-/* Checks that the segments' sequence numbers are consecutive. Entry indexes
- * cannot reveal a missing segment, because a later leader may have rewritten
- * the same indexes. */
+/* Checks that the segments' sequence numbers are consecutive. Entry indexes do
+ * not always reveal a missing segment, because a later leader may have
+ * rewritten the same indexes. */
 static int check_gaps(const struct wal_replay *replay, size_t start,
                       struct errmsg *msg)
 {
@@ -266,7 +266,6 @@ int wal_replay(struct wal_replay *replay, struct wal_contents *contents,
         err = find_start(replay, contents->snapshot.index, msg);
     if (err == 0)
         err = read_segments(replay, contents, msg);
-    /* Partial contents are never returned. */
     if (err < 0)
         wal_contents_close(contents);
     else

@@ -21,9 +21,9 @@ void wal_replay_run_close(struct wal_replay_run *run)
     wal_reader_close(&run->reader);
 }
 
-/* The checksum does not cover the record's type, so a hard state must not be
- * accepted as an entry. Its vote, which is a member id or 0, would decode as
- * the entry's term. */
+/* Decodes an entry, and rejects a hard state whose record type was corrupted.
+ * The checksum does not cover the type. A hard state's vote, which is a member
+ * id or 0, would decode as the entry's term. */
 static int decode_entry_record(const struct wal_reader *r, struct bytes data,
                                struct raft_entry *entry, struct errmsg *msg)
 {

@@ -57,8 +57,8 @@ int wal_close(struct wal *wal, struct errmsg *msg)
     if (wal == NULL)
         return 0;
     int err = wal_sync(wal, msg);
-    /* A final sync mark records that the last write was synced, because no
-     * later write will. */
+    /* A sync mark states only what was synced before its write, so one more is
+     * written to cover the last records. */
     if (err == 0 && wal->has_written)
         err = wal_write_marked(wal, msg);
     if (err == 0 && wal->has_written)
@@ -184,8 +184,8 @@ int wal_create(struct wal **out, const char *dir,
 
 /* ---- open ---------------------------------------------------------------- */
 
-/* Copies a torn segment for later inspection. A full disk, which may have
- * caused the torn write, skips the copy instead of preventing startup. */
+/* Copies a torn segment for later inspection. If the disk is full, which may
+ * have caused the torn write, startup continues without the copy. */
 static int keep_broken_copy(const struct wal_replay *replay, int fd,
                             const char *path, struct errmsg *msg)
 {

@@ -173,7 +173,7 @@ int wal_write_marked(struct wal *wal, struct errmsg *msg)
     struct errmsg why;
 
     /* The sync mark comes last. If the disk loses a range that covers synced
-     * records and the start of this write, the mark survives and reveals the
+     * records and the start of this write, the mark can survive and reveal the
      * loss. */
     wal_put_mark(wal);
     wal->has_written = true;
