@@ -8,8 +8,9 @@
 #include "chorad/base/units.h"
 #include <errno.h>
 
-/* A transaction ends at the first mark that reaches one of these limits. LMDB
- * permanently keeps as much memory as its largest transaction needed. */
+/* A transaction ends at the first mark that reaches one of these limits. They
+ * bound memory: LMDB keeps the page buffers of its largest transaction until
+ * the file is closed. */
 #define BATCH_OPS 10000
 #define BATCH_BYTES (16 << 20)
 
@@ -32,8 +33,8 @@ static int batch_cursor(struct batch *b, enum store_bucket bucket,
     return err;
 }
 
-/* While the page check runs, verifies the leaf of a key that cannot be
- * appended. Startup has verified only the last leaf. */
+/* While the background page check (check.c) runs, verifies the leaf of a key
+ * that cannot be appended. Startup has verified only the last leaf. */
 static int inspect_leaf(const struct batch *b, struct bytes key)
 {
     struct store_direct *direct;

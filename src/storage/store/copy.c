@@ -1,6 +1,6 @@
 /* Copies the store record by record into a new file, paced as background work.
- * LMDB's own compacting copy keeps pages as they are, although a compaction
- * leaves many only a third full, and it cannot be paced.
+ * LMDB's own compacting copy cannot be paced, and does not merge the pages that
+ * a compaction has left partly empty.
  *
  * The new pages stay in the page cache, because all readers switch to the new
  * file at once and would otherwise each wait for the disk. */

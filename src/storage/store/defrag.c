@@ -23,10 +23,10 @@ struct defrag {
     uint64_t in_use;
 };
 
-/* A leader's snapshot cannot be refused, so it waits for a running
- * defragmentation. A second defragmentation fails with ERR_BUSY. Only a
- * defragmentation waits for the page check, because a replacement does not read
- * the old pages. */
+/* A replacement installs a leader's snapshot, which cannot be refused, so it
+ * waits for a running defragmentation. A second defragmentation fails with
+ * ERR_BUSY. Only a defragmentation waits for the page check, because a
+ * replacement does not read the old pages. */
 int store_claim_file(struct store *store, bool replaces, struct errmsg *msg)
 {
     int err = 0;

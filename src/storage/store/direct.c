@@ -1,5 +1,5 @@
 /* Reads the key bucket without LMDB while check.c has not yet verified its leaf
- * pages. Each leaf is validated before it is used. It reads the tree as it was
+ * pages. Each leaf is validated before it is used. Reads see the tree as it was
  * when the caller's transaction began. LMDB does not overwrite those pages
  * while that transaction is open. */
 #include "verify.h"

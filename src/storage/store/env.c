@@ -210,7 +210,8 @@ static int allocate_lock_file(const char *path, struct errmsg *msg)
     char *lock = mem_printf("%s" STORE_LOCK_SUFFIX, path);
     int fd = open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     int errnum = fd < 0 ? errno : posix_fallocate(fd, 0, LOCK_FILE_BYTES);
-    /* Only glibc emulates the call for a file system that lacks it, such as NFS 3. */
+    /* EOPNOTSUPP is tolerated: musl, unlike glibc, does not emulate
+     * posix_fallocate on a file system that lacks it, such as NFS 3. */
     int err = errnum == 0 || errnum == EOPNOTSUPP
                   ? 0
                   : err_errno(msg, errnum, "allocate %s", lock);

@@ -83,8 +83,11 @@ static int copy_chunks(const struct file_copy *c, uint64_t size)
     return fsync(c->to) == 0 ? 0 : err_errno(c->msg, errno, "%s", c->to_path);
 }
 
-/* The lock file is not found through a hard link or a mount of the file alone. LMDB
- * overwrites no page in use before it has changed a meta page, so these are compared. */
+/* Copies the file, and fails if a transaction was committed meanwhile. A lock
+ * cannot always exclude a running member: its lock file is not beside a hard
+ * link or a bind mount of the file. LMDB overwrites no page in use before it
+ * has changed a meta page, so the meta pages are compared before and after the
+ * copy. */
 static int copy_unchanged(const struct file_copy *c)
 {
     struct stat st;

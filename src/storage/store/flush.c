@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The backlog is the operations that were queued while the thread was parked or held. Each
- * batch takes BACKLOG_STEP_BYTES of it. Anything beyond BACKLOG_MAX_BYTES is flushed at
- * once. */
+/* The backlog is the operations that were queued while the flush thread was
+ * parked, or while hold.c delayed flushes. Each batch takes BACKLOG_STEP_BYTES
+ * of it. Anything beyond BACKLOG_MAX_BYTES is flushed at once. */
 #define BACKLOG_STEP_BYTES ((uint64_t)256 << 10)
 #define BACKLOG_MAX_BYTES ((uint64_t)32 << 20)
 /* How often the thread checks whether a hold (hold.c) has ended. */
@@ -46,8 +46,9 @@ void store_mark(struct store *store, uint64_t index, uint64_t term)
     pthread_mutex_lock(&store->lock);
     store->published_place = ops->tail;
     store->published = ops->count;
-    /* Waking the thread for each entry would cost more than writing the entry. During a
-     * timed sleep, wake it only for a full batch or a waiter. */
+    /* An idle flush thread must wake to start its interval. During a timed
+     * sleep, it is woken only for a full batch or a waiter, not for each
+     * entry. */
     if (store->state == FLUSH_IDLE || store->wanted > store->flushed.entries ||
         (!store->held &&
          ops->count.seq - store->flushed.seq >= store->config.flush_ops))
@@ -266,8 +267,8 @@ static bool serve_waiters(struct store *store, int err)
     }
     if (ready == NULL)
         return false;
-    /* Call them without the lock: end_blocked takes it, and other callbacks may request
-     * another flush. */
+    /* Run the callbacks without the lock: end_blocked takes it, and other
+     * callbacks may request another flush. */
     pthread_mutex_unlock(&store->lock);
     while (ready != NULL) {
         struct flush_waiter *waiter = ready;
@@ -324,9 +325,9 @@ static void limit_backlog(struct store *store)
 }
 
 /* Chooses where the next batch ends. Flushing the whole backlog in one batch
- * would delay WAL syncs for as long as about 100 writes take. Unless a caller
- * or shutdown waits for the flush, a batch therefore takes the newly queued
- * bytes plus BACKLOG_STEP_BYTES, so the backlog shrinks under any load. */
+ * would keep the disk busy and delay WAL syncs. Unless a caller or shutdown
+ * waits for the flush, a batch therefore takes the newly queued bytes plus
+ * BACKLOG_STEP_BYTES, so the backlog shrinks under any load. */
 static struct batch_end end_of_batch(struct store *store)
 {
     bool awaited = store->stopping || store->wanted > store->flushed.entries;

@@ -1,9 +1,11 @@
-/* Delays periodic flushes while another process reads the store's file, as tar or cp does.
+/* Delays periodic flushes while another process reads the store's file, as tar
+ * or cp does. This delay is called a hold.
  *
- * Such a program reads the meta pages first, and LMDB reuses the pages that they refer to
- * from the third commit on. Writes stay in the queue meanwhile; the WAL makes them durable.
- * Jobs and the flushes that a caller waits for are never delayed, so a reader cannot make
- * the file grow. This process reads through a memory map, which causes no events. */
+ * Such a program reads the meta pages first, and LMDB reuses the pages that
+ * they refer to from the third commit on. During a hold, writes stay in the
+ * queue; the WAL makes them durable. Compactions and the flushes that a caller
+ * waits for are never delayed. inotify reports the other process's reads. This
+ * process reads through a memory map, which causes no inotify events. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -16,7 +18,8 @@
 /* A process that has not read for this long is not copying. */
 #define READER_IDLE_NS (3 * NS_PER_S)
 #define COMMITS_UNTIL_REUSE 3
-/* A program that reads in small pieces must not keep the flush thread busy. */
+/* Limits the reads from inotify per update, so that a program that causes many
+ * events cannot keep the flush thread busy. */
 #define EVENT_READS_MAX 256
 
 void store_hold_open(struct store *store)
@@ -53,8 +56,9 @@ static uint64_t last_commit(const struct store *store)
     return info.me_last_txnid;
 }
 
-/* Readers cannot be counted, because inotify merges equal events. If one of two closes the
- * file, the other's next read shows that it is still there. */
+/* The reading processes cannot be counted, because inotify merges equal events.
+ * If one of two closes the file, the hold ends, and the other's next read
+ * starts it again. */
 static void take_event(struct store *store, const struct inotify_event *event,
                        uint64_t now_ns)
 {

@@ -22,10 +22,10 @@ struct store_long_read store_long_read_limits(const struct store *store,
     };
 }
 
-/* Returns true if the file exceeds size.total by more than the free disk space
- * and EXCESS_MIN_BYTES. This includes the excess that earlier reads have left,
- * because the file does not shrink before a retry. New live data does not
- * count: ending the read would not stop that growth. */
+/* Returns true if the file's excess over size.total is larger than both
+ * EXCESS_MIN_BYTES and the free disk space. This includes the excess that
+ * earlier reads have left, because the file does not shrink before a retry. New
+ * live data does not count: ending the read would not stop that growth. */
 static bool fills_disk(const struct store *store, struct store_size size)
 {
     return size.file > size.total + EXCESS_MIN_BYTES &&

@@ -89,8 +89,9 @@ static void remap(struct store_env *env, uint64_t bytes)
 
     store_map_close(env);
     err = mdb_env_set_mapsize(env->mdb, bytes);
-    /* If this has failed, another thread has taken the address space. LMDB has
-     * already unmapped the old map, so the store cannot continue. */
+    /* This can fail if another thread has taken the address space since
+     * store_map_size probed it. LMDB has already unmapped the old map, so the
+     * store cannot continue. */
     if (err != 0)
         log_fatal("failed to enlarge the store's memory map; raise the "
                   "address-space limit (ulimit -v) and restart the member",

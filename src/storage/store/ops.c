@@ -153,8 +153,8 @@ struct op *store_ops_append(struct ops *ops, enum op_kind kind,
     struct op *op;
 
     CHECK(bucket < STORE_BUCKETS);
-    /* A client's key may be longer. It is stored in the record's value, and the
-     * record's key is the revision. */
+    /* STORE_MAX_KEY does not limit the keys of a Put. Such a key is stored in
+     * the record's value, and the record's key is the revision. */
     CHECK(key_len > 0 && key_len <= STORE_MAX_KEY);
     CHECK(value_len < UINT32_MAX - STORE_CRC_LEN);
     op = reserve_op(ops, op_bytes(&head));

@@ -1,11 +1,13 @@
 /* Requests single pages of a store that is too large for the page cache.
  *
- * A page fault also reads the pages around it, 128 KiB or more. That speeds up scans and
- * warms the cache of a small store. In a large one, each lookup would evict many pages
- * that are in use. A fault on a page that has been requested reads nothing else.
+ * A page fault also reads the pages around it, usually 128 KiB or more. That
+ * speeds up scans and warms the cache of a small store. In a large store, each
+ * lookup would evict many pages that are in use. A fault on a page that has
+ * been requested reads nothing else.
  *
- * MDB_NORDAHEAD is no alternative: scans would read one page at a time, and Linux would
- * ignore accesses to the map when it chooses pages to evict. */
+ * MDB_NORDAHEAD is no alternative: scans would read one page at a time, and
+ * recent kernels would ignore accesses to the map when they choose pages to
+ * evict. */
 #include "verify.h"
 
 void store_choose_prefetch(struct store_env *env, uint64_t file_bytes,

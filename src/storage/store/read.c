@@ -124,12 +124,12 @@ void store_reader_close(struct store_reader *reader)
     free(reader);
 }
 
-/* Renews the transaction if two or more commits have passed it. LMDB writes its
- * two meta pages alternately, and a new read transaction copies one without a
- * lock. A thread that is preempted there for two commits may see an unfinished
- * commit, and an older one in its next read. A damaged meta page could cause
- * endless renewals, so the loop also ends if the transaction's ID stays the
- * same. */
+/* Renews the transaction if two or more commits have followed it. LMDB writes
+ * its two meta pages alternately, and a new read transaction copies one without
+ * a lock. A thread that is preempted before that copy for two commits may copy
+ * the meta page of an unfinished commit. Its next read could then see an older
+ * state. A damaged meta page could cause endless renewals, so the loop also
+ * ends if the transaction's ID stays the same. */
 static int renew_if_overtaken(struct store_reader *reader)
 {
     size_t id = 0;
@@ -355,8 +355,8 @@ int store_get(struct store_reader *reader, enum store_bucket bucket,
     return ERR_CORRUPT;
 }
 
-/* Cursors are kept and renewed, because creating one would be most of the cost
- * of a short scan. */
+/* Cursors are kept and renewed, so that a scan does not have to allocate
+ * one. */
 static int reader_cursor(struct store_reader *reader, enum store_bucket bucket,
                          MDB_cursor **out)
 {

@@ -35,8 +35,9 @@ static void unmap_gradually(struct store_env *env)
                       MADV_DONTNEED);
 }
 
-/* LMDB opens the file twice. It is closed first, because file_truncate_gradually spares a
- * file that is open elsewhere. */
+/* Closes LMDB before truncating the file through a duplicated descriptor. LMDB
+ * has opened the file twice, and file_truncate_gradually does nothing to a file
+ * that is open elsewhere. */
 static void give_blocks_back(const struct retiree *r)
 {
     int fd;

@@ -15,7 +15,8 @@ uint64_t store_generation(const struct store *store)
     return atomic_load(&store->generation);
 }
 
-/* No other thread writes to the file meanwhile. */
+/* Runs on the flush thread, or after that thread has left its loop, so no batch
+ * is written meanwhile. */
 static int write_stamps(struct store *store, const struct stamping *s)
 {
     MDB_txn *txn;

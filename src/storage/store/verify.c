@@ -120,9 +120,9 @@ static int visit_free(struct verify_tree *t, uint64_t page, struct bytes key,
     uint64_t count = data.len >= 8 ? le_get_u64(data.data) : UINT64_MAX;
     uint64_t last = UINT64_MAX;
 
-    /* The key is the ID of the transaction that freed the pages. It cannot
-     * exceed the ID in the meta page. No other page of LMDB names its
-     * transaction, so this is what detects most copies that span commits. */
+    /* The key is the ID of the transaction that freed the pages. In a
+     * consistent file it cannot exceed the ID in the meta page. A higher one
+     * can appear in a file that was copied while LMDB was committing. */
     if (flags & NODE_DATABASE || key.len != 8 || data.len % 8 != 0 ||
         count > data.len / 8 - 1 || le_get_u64(key.data) > v->meta.txn)
         return verify_damaged(v, "page %" PRIu64 ": invalid freelist entry",
@@ -162,7 +162,8 @@ int verify_trees(struct verify *v)
                        "%s: cannot allocate %" PRIu64 " bytes", v->path, bytes);
     v->buckets = 0;
     err = verify_tree(&main, &v->meta.main);
-    /* Another tree's leaf in this place would pass for an empty store. */
+    /* If the main database's root page holds another tree's leaf, no bucket is
+     * found, and the file would pass for an empty store. */
     if (err == 0 && v->meta.main.entries > 0 && v->buckets == 0)
         err = verify_damaged(v, "page %" PRIu64 ": not the list of buckets",
                              v->meta.main.root);
@@ -172,8 +173,10 @@ int verify_trees(struct verify *v)
     return err == 0 ? verify_report(v) : err;
 }
 
-/* LMDB overwrites the pages of the older meta page first, and never before it has replaced
- * that meta page, even in a crash. */
+/* Returns true if the older meta page no longer describes valid trees, which
+ * shows that the file was copied during commits. A crash cannot cause this:
+ * LMDB reuses the pages of those trees only after it has replaced that meta
+ * page. */
 static bool is_older_state_overwritten(const struct verify *newer)
 {
     struct errmsg unread;

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 /* The window's size starts small, for short scans, and doubles with each move.
- * It limits the bytes of leaves in the window, and separately those of overflow
- * pages. */
+ * It limits the leaves in the window, each counted as PAGE_BYTES_MIN, and
+ * separately the bytes of overflow pages. */
 #define SIZE_MIN_BYTES ((size_t)32 << 10)
 #define SIZE_MAX_BYTES ((size_t)1 << 20)
 /* Linux truncates one MADV_WILLNEED request to the device's readahead limit,
