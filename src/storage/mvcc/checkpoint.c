@@ -20,9 +20,9 @@ static bool is_due(struct mvcc *mvcc, uint64_t part)
     const struct checkpoint *c = &mvcc->checkpoint;
     /* Count records, not revisions: one transaction can write many records. */
     uint64_t behind = atomic_load(&mvcc->counters.records) - c->records;
-    /* Startup cannot use a checkpoint that a compaction has passed. Replace it
-     * if the compacted revision would pass it by advancing as much again as it
-     * has since the checkpoint was written. */
+    /* Startup cannot use a checkpoint that a compaction has passed. A new
+     * checkpoint is therefore due when the compacted revision has moved more
+     * than halfway from c->compacted to c->revision. */
     int64_t compacted = mvcc_compacted(mvcc);
 
     return c->revision < 0 || c->generation != store_generation(mvcc->store) ||

@@ -72,9 +72,9 @@ static int leave_room(const struct writing *w, size_t len)
                    (unsigned)(KEEP_FREE >> 20));
 }
 
-/* Writes the block, pushes it to the disk and evicts it from the page cache.
- * Only startup reads the file, and it would displace pages that readers
- * need. */
+/* Writes the block, has the kernel write it back, and evicts it from the page
+ * cache. Only startup reads the file, so its cached pages would only displace
+ * those that readers need. */
 static int end_block(struct writing *w)
 {
     size_t len = w->out.len - CHECKPOINT_BLOCK_LEN;

@@ -107,9 +107,9 @@ static int hash_record(void *arg, struct bytes key, struct bytes record)
     return 0;
 }
 
-/* The search for a key that a compaction at `rev` would keep. A key that was
- * deleted and put again in that same revision does not count, because etcd
- * examines the generation that ended there. */
+/* The search for a key that etcd's HashKV counts as kept, which is one that is
+ * live at `rev`. A key that was deleted and put again in that same revision
+ * does not count, because etcd examines the generation that ended there. */
 struct kept {
     struct mvcc *mvcc;
     int64_t rev;
@@ -132,7 +132,7 @@ static int stop_at_kept(void *arg, const struct mvcc_kv *kv)
     return kept->any ? MVCC_ENOUGH : 0;
 }
 
-/* Sets *any if a compaction at `rev` would keep at least one key. */
+/* Sets *any if at least one key counts as kept at `rev`; see struct kept. */
 static int any_kept(struct mvcc *mvcc, struct mvcc_reader *reader, int64_t rev,
                     bool *any)
 {
@@ -202,7 +202,9 @@ static int hash_once(struct mvcc *mvcc, int64_t rev, struct mvcc_hash *out)
     int err;
 
     /* A hash that a compaction has stored is the same on all members, whatever
-     * each has deleted since. A compaction at revision 0 stores one too. */
+     * each has deleted since. As in etcd, this lookup comes first: after a
+     * compaction at revision 0, `rev` 0 selects its hash instead of the current
+     * revision. */
     if (stored_hash(mvcc, rev, out))
         return 0;
     current = mvcc_revision(mvcc);

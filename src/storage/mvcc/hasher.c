@@ -36,8 +36,10 @@ void hasher_add(struct hasher *hasher, const struct rev_key *at, bool kept,
         add_to_crc(&hasher->crc_newer, key, record);
 }
 
-/* etcd hashes all records if no key is kept. A tombstone at `rev` counts as a kept
- * key in a compaction, but not in a scan. */
+/* etcd hashes all records if no key is kept. A tombstone at `rev` counts as a
+ * kept key in a compaction, but not in a HashKV scan. If no key is live, the
+ * two can therefore differ, and `alternative` is the result of the other
+ * method. */
 struct mvcc_hash hasher_result(const struct hasher *hasher)
 {
     return (struct mvcc_hash){

@@ -55,7 +55,7 @@ void index_leaf_free(struct index *index, struct index_leaf *leaf)
 }
 
 /* Grows `data` to `size` plus an eighth for later keys. The capacity is 8 bytes
- * short of a multiple of 16, because the allocator adds an 8-byte header. */
+ * short of a multiple of 16, because glibc's malloc adds an 8-byte header. */
 static void make_room(struct index *index, struct index_leaf *leaf, size_t size)
 {
     if (size > leaf->cap)

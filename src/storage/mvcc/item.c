@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The memory that an allocation takes: the allocator adds an 8-byte header and
+/* The memory that an allocation takes: glibc's malloc adds an 8-byte header and
  * rounds up to a multiple of 16. */
 #define CHUNK(size) (((size) + 8 + 15) & ~(size_t)15)
 
@@ -206,7 +206,7 @@ void item_set_lease(struct item *item, int64_t lease)
 {
     struct history *h = item->older;
 
-    /* A tombstone has no lease. */
+    /* An item with only_put is a tombstone, which has no lease. */
     if (has_only_put(item))
         return;
     if (h == NULL && lease != 0) {

@@ -81,8 +81,9 @@ static size_t whole_bytes(const struct mvcc_range *range)
     return range->want == MVCC_MEASURE ? range->bytes : SIZE_MAX;
 }
 
-/* Charges a record to the *whole bytes that may still be read. Returns false if
- * it does not fit; it and all later records are then only measured. */
+/* Subtracts a record's length from *whole, the bytes that may still be read.
+ * Returns false if the record does not fit; it and all later records are then
+ * only measured. */
 static bool take_whole(size_t *whole, size_t bytes)
 {
     bool fits = bytes <= *whole && *whole > 0;
@@ -492,8 +493,8 @@ int mvcc_last_change(struct mvcc_reader *reader, struct bytes key, int64_t rev,
     return 0;
 }
 
-/* Returns true if a read of the current revision can be retried: a swap or a
- * compaction has overtaken that revision before any key was visited. */
+/* Returns true if a read of the current revision can be retried: a compaction
+ * or mvcc_swap has made that revision unreadable before any key was visited. */
 static bool overtaken(const struct mvcc_reader *reader,
                       const struct mvcc_range *range, int64_t rev, int err,
                       bool visited)

@@ -108,8 +108,8 @@ static int add_to_batch(void *arg, struct bytes key, struct bytes record)
     return 0;
 }
 
-/* The reading thread. It publishes the valid records before any error, so that
- * the caller learns how far the store is intact. */
+/* The reading thread. It publishes the valid records that precede an error, so
+ * records_next returns the error last. */
 static void *read_all(void *arg)
 {
     struct records *r = arg;
