@@ -52,8 +52,8 @@ static int read_one_meta(const struct bbolt_source *source, uint64_t offset,
     err = read_image_bytes(source, offset, data, sizeof(data));
     if (err < 0)
         return err;
-    /* Data that specifies a different page size is at this offset only by
-     * chance. */
+    /* The second meta page is at an offset of one page, so the page size that
+     * it specifies must equal that offset. */
     *valid = format_get_meta(data + PAGE_HEAD, info) &&
              is_page_size(info->page_bytes) &&
              (page_bytes == 0 || info->page_bytes == page_bytes);
@@ -198,8 +198,8 @@ int page_open(struct image *image, uint64_t id, struct page *page)
     err = read_head(image, id, &page->head);
     if (err < 0)
         return err;
-    /* A server that opens the image as its database would overwrite a page that
-     * is referenced twice. Such a page could also make the walk loop
+    /* A page that is referenced twice could be overwritten while in use, if
+     * etcd opens the image as its database. It could also make the walk loop
      * forever. */
     for (uint64_t i = id; i <= id + page->head.overflow; i++)
         if (!mark_seen(image, i))
@@ -227,8 +227,8 @@ static int read_ids(struct image *image, const struct page *page)
     if (page->head.flags != PAGE_FREE_LIST)
         return page_damaged(image, id, "not a freelist page: flags %#x",
                             page->head.flags);
-    /* A count that does not fit into the header's 16 bits is stored before the
-     * page IDs. */
+    /* If the header's count is 0xffff, the real count is stored before the page
+     * IDs. */
     if (count == UINT16_MAX) {
         count = le_get_u64(ids);
         ids += 8;

@@ -66,7 +66,6 @@ int bbolt_writer_bucket(struct bbolt_writer *w, struct bytes name)
         (w->last != NULL &&
          bytes_cmp(bytes_of(w->last->name, w->last->len), name) >= 0))
         return ERR_INVALID;
-    /* The start of a bucket ends the previous one. */
     err = end_bucket(w);
     if (err < 0)
         return err;
@@ -139,8 +138,8 @@ int bbolt_writer_plan(struct bbolt_writer *w, uint64_t txid,
     /* The meta pages come first in the file, and specify the root page. Finding
      * that page is the purpose of the first pass. */
     tree_restart(&w->tree, write, arg);
-    /* Both meta pages describe the same tree, so the second replaces the first
-     * if that is damaged. bbolt writes its backups in the same way. */
+    /* Both meta pages describe the same tree, so a reader can use the second if
+     * the first is damaged. bbolt writes its backups in the same way. */
     err = write_meta(w, 0, txid);
     return err < 0 ? err : write_meta(w, 1, txid - 1);
 }

@@ -51,7 +51,6 @@ static int put_built_record(void *arg, struct bytes key, struct bytes value)
     err = store_builder_put(b->builder, b->bucket, key, value, b->msg);
     if (err < 0)
         return err;
-    /* Collect the index, term and version for the caller during the copy. */
     if (b->bucket == STORE_META)
         info_take(b->info, key, value);
     /* Page headers are read twice, so the bytes read can exceed the image's

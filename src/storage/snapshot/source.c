@@ -1,5 +1,5 @@
-/* Reads a snapshot file with pread. Unlike a memory map, that turns a concurrent
- * truncation into an error instead of SIGBUS. */
+/* Reads a snapshot file with pread. With a memory map, a concurrent truncation
+ * would cause SIGBUS instead of an error. */
 #include "internal.h"
 
 #include "chorad/base/file.h"

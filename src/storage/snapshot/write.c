@@ -71,8 +71,8 @@ static void read_meta_of_store(struct write *w)
     }
 }
 
-/* Passes the image's bytes to the sink. The size is known by the first call,
- * which therefore calls sink->begin. */
+/* Passes the image's bytes to the sink. The first call also calls sink->begin,
+ * because the image's size is known only after the counting pass. */
 static int give_bytes(void *arg, struct bytes bytes)
 {
     struct write *w = arg;
