@@ -1,4 +1,4 @@
-/* Applies committed entries in order: checks permissions and the quota, and
+/* Applies committed entries in order: checks alarms and permissions, and
  * dispatches by request type. */
 #include "internal.h"
 
@@ -195,8 +195,8 @@ static int apply_request(struct apply_context *ctx)
     void *req;
     int err = request_find(entry, &found);
 
-    /* request_check_entry has validated the proposals of other members, so only
-     * a damaged log can cause this error. */
+    /* An entry was either encoded by this member or validated by
+     * request_check_entry, so a malformed one means a damaged log. */
     if (err < 0)
         return ERR_CORRUPT;
     /* v2 requests occur in logs that etcd 3.5 or earlier has written. */

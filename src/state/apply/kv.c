@@ -198,9 +198,8 @@ static int end_write(struct apply_context *ctx, struct txn_run *run, int err)
     if (apply_is_fatal(err))
         return err;
     apply_commit(ctx->apply);
-    /* Keep the revisions readable from which the rest of the response will be
-     * streamed. This cannot fail, because only a later entry can compact
-     * them. */
+    /* Pin the revisions from which the rest of the response will be streamed.
+     * This cannot fail, because only a later entry can compact them. */
     CHECK(query_remainder_pin(ctx->apply->config.mvcc, rest) == 0);
     return err;
 }

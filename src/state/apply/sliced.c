@@ -5,7 +5,8 @@
 
 #include "chorad/base/check.h"
 
-/* Field numbers in TxnRequest, Compare, RequestOp, and both kinds of range request. */
+/* Field numbers in TxnRequest, Compare and RequestOp. RANGE_END is the same in
+ * RangeRequest and DeleteRangeRequest. */
 enum {
     TXN_COMPARE = 1,
     COMPARE_RANGE_END = 64,
@@ -62,8 +63,8 @@ static bool may_take_long(const struct apply *apply,
 
     if (entry->len == 0 || request_find(entry, &found) < 0)
         return false;
-    /* With auth enabled, a put checks the permission for every key of its
-     * lease. */
+    /* With auth enabled, a put may have to check the permission for every key
+     * of its lease. */
     if (found.number == REQUEST_PUT ||
         (found.number == REQUEST_TXN && is_short_txn(found.bytes)))
         return auth_enabled(apply->config.auth);

@@ -186,9 +186,9 @@ static int precheck_range(const struct txn_run *run, int64_t asked)
     return asked != 0 && asked < run->compacted ? ERR_COMPACTED : 0;
 }
 
-/* Records a delete that extends to the end of the key space. Only such a delete
- * can cover a later put of the same transaction: request_check_txn allows that,
- * as etcd does. The put then has no previous value or lease to keep. */
+/* Records a delete that extends to the end of the key space. As in etcd,
+ * request_check_txn lets only such a delete cover a later put of the same
+ * transaction. That put has no previous value or lease to keep. */
 static void precheck_delete(struct txn_run *run,
                             const Etcdserverpb__DeleteRangeRequest *req)
 {
@@ -326,8 +326,7 @@ static int execute_op(struct txn_run *run, const Etcdserverpb__RequestOp *op,
         break;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         mark = encode_begin(out, OP_TXN);
-        /* A nested transaction's header is empty. Its revision would be known
-         * only after all its operations. */
+        /* As in etcd, a nested transaction's header is empty. */
         apply_put_header(out, &bare);
         err = execute_branch(run, op->request_txn, out);
         break;
@@ -385,8 +384,8 @@ static int read_fixed(struct mvcc *mvcc, struct txn_run *run,
 {
     int err = txn_decide(run, req);
 
-    /* Read this only now, because a compaction may have run while the compares
-     * were evaluated. */
+    /* Read the compacted revision after the compares, because a compaction may
+     * have run while they were evaluated. */
     run->compacted = mvcc_compacted(mvcc);
     if (err == 0)
         err = txn_precheck(run, req);
@@ -406,9 +405,9 @@ int apply_txn_begin(const struct apply_txn_reader *from,
     uint64_t until_ns = 0;
     int err;
 
-    /* The client did not ask for the revision that was current at the start, so
-     * retry if a compaction overtakes it. A compacted revision that the client
-     * did ask for fails in the retry too. */
+    /* Retry at the newer revision if a compaction overtakes fixed.rev, because
+     * the client did not choose that revision. A range that names a compacted
+     * revision fails in the retry too. */
     do {
         struct txn_run run = {.view = &view,
                               .wanted = true,

@@ -1,8 +1,8 @@
-/* Creates and verifies signed tokens: header, claims and signature in base64,
- * separated by dots (RFC 7519, RFC 7515 section 7.1).
+/* Creates and verifies signed tokens: header, claims and signature in
+ * base64url, separated by dots (RFC 7519, RFC 7515 section 7.1).
  *
- * Verifying a signature takes longer than the rest of a request, and clients
- * send the same token many times, so verified tokens are cached. */
+ * A client sends the same token with every request, so verified tokens are
+ * cached. */
 #include "jwt.h"
 
 #include "chorad/base/base64.h"

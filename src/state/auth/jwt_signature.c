@@ -37,9 +37,8 @@ static bool check_mac(const struct jwt *jwt, struct bytes message,
 
 /* ---- ECDSA signature formats ---- */
 
-/* A token has r and s concatenated, each padded to this length in bytes.
- * OpenSSL encodes them in DER. */
-
+/* Returns the length in bytes to which each of the numbers r and s is padded. A
+ * token has the two concatenated, whereas OpenSSL encodes them in DER. */
 static size_t number_len(const struct jwt *jwt)
 {
     return ((size_t)jwt->method->curve_bits + 7) / 8;
@@ -70,8 +69,7 @@ static int der_of(const struct jwt *jwt, struct bytes numbers, struct buf *out)
     uint8_t *at;
     int der_len;
 
-    /* Only the exact length is valid, so that a signature has just one
-     * encoding. */
+    /* RFC 7518 section 3.4 allows only this length. */
     if (sig == NULL || numbers.len != 2 * len) {
         ECDSA_SIG_free(sig);
         return ERR_AUTH_TOKEN;

@@ -53,8 +53,8 @@ int auth_hash_password(struct bytes password, unsigned cost, struct buf *out)
     if (has_zero(password))
         return ERR_PASSWORD_ZERO;
     random_bytes(random, sizeof(random));
-    /* struct crypt_data takes 32 KiB. It holds data derived from the password,
-     * so it is wiped afterwards. */
+    /* struct crypt_data takes 32 KiB, so it is on the heap. It holds data
+     * derived from the password, so it is wiped afterwards. */
     data = mem_alloc(sizeof(*data));
     if (crypt_gensalt_rn("$2b$", cost, (const char *)random, sizeof(random),
                          setting, sizeof(setting)) != NULL)

@@ -203,9 +203,10 @@ static void sort_perms(struct auth_permission *a, size_t from, size_t to,
         size_t pivot;
         size_t mid;
 
-        /* Go switches to heapsort here; this code uses insertion sort. Only a
-         * specially crafted list gets this far, and such a list is not
-         * expected, because the permissions are sorted after each grant. */
+        /* Go switches to heapsort here. This code uses insertion sort, which
+         * may order equal keys differently. A role's list is not expected to
+         * get this far, because it is already sorted except for the new
+         * permission. */
         if (limit == 0)
             break;
         if (!balanced) {

@@ -75,8 +75,8 @@ static const struct perms *perms_of(struct auth *auth, struct user *user)
     return there;
 }
 
-/* No reader can be using the permissions, because readers hold the read lock
- * while they do. */
+/* No reader can be using the freed permissions: readers hold the read lock, and
+ * the caller holds the write lock. */
 void perms_forget(struct auth *auth, struct bytes role)
 {
     for (size_t i = 0; i < auth->users.n; i++) {

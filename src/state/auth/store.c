@@ -154,8 +154,8 @@ int auth_open(struct store *store, struct auth_tokens *tokens,
     *out = auth;
     if (tokens == NULL)
         return 0;
-    /* A new store starts at revision 1, because 0 means an anonymous user. For
-     * an instance without tokens, auth_swap does this instead. */
+    /* A new store starts at auth revision 1, because revision 0 marks an
+     * anonymous user. If `tokens` is NULL, auth_swap does this instead. */
     if (auth_revision(auth) == 0)
         auth_bump(auth);
     auth->tokens = tokens;

@@ -1,4 +1,5 @@
-/* Parses --auth-token and selects the token type. */
+/* Parses --auth-token, and issues and identifies tokens of the selected
+ * type. */
 #include "tokens.h"
 
 #include "chorad/base/clock.h"

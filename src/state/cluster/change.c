@@ -25,8 +25,6 @@ static bool are_urls_taken(const struct cluster *cluster, uint64_t id,
     return false;
 }
 
-/* The number of learners is limited, because the leader must send each a full
- * copy of the store. */
 static size_t count_learners(const struct cluster *cluster)
 {
     size_t n = 0;

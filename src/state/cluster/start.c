@@ -71,8 +71,8 @@ static int compare_started(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* Finds a member by a peer URL, or else by its name. It makes no DNS lookup,
- * which would be retried for a long time for a host that no longer exists. */
+/* Finds the member of `list` that has one of the peer URLs of `of`, or else its
+ * name. No DNS lookup is made, because a host may no longer exist. */
 static const struct cluster_member *counterpart(const struct cluster_list *list,
                                                 const struct cluster_member *of)
 {

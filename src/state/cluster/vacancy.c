@@ -48,8 +48,9 @@ const struct cluster_member *cluster_find_at(const struct cluster *cluster,
     return cluster_member_at(cluster->members, cluster->len, urls);
 }
 
-/* For registered URLs. Applying an entry uses this, so it must compare them as
- * every release does. */
+/* Finds the vacancy for a member's registered URLs. It compares them as plain
+ * text, because applying an entry calls it, and every release must get the same
+ * result. */
 static struct cluster_member *vacancy_at(const struct cluster *cluster,
                                          char *const *urls)
 {
@@ -57,7 +58,8 @@ static struct cluster_member *vacancy_at(const struct cluster *cluster,
                     is_same_text);
 }
 
-/* For the URLs that a joiner advertises. */
+/* Finds the vacancy for the URLs that a joiner advertises, which may be spelled
+ * differently from the registered ones. */
 static struct cluster_member *vacancy_for(const struct cluster *cluster,
                                           char *const *urls)
 {

@@ -64,8 +64,9 @@ bool cluster_follow_version(struct cluster *cluster)
     struct cluster_semver want;
     struct cluster_semver have = stored(cluster);
 
-    /* The cluster version is 3.0.0 until all members have reported theirs. That
-     * placeholder does not describe the storage. */
+    /* A new cluster starts with version 3.0.0 if the leader does not know the
+     * versions of all members. That placeholder does not describe the
+     * storage. */
     if (cluster->version == NULL ||
         strcmp(cluster->version, CLUSTER_MIN_VERSION) == 0)
         return false;

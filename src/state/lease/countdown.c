@@ -35,8 +35,9 @@ void lessor_apply_countdown(struct lessor *lessor,
 
     if (lease == NULL)
         return;
-    /* Discard the times if they are too large, or were measured before this
-     * lease was granted and so belong to an earlier lease with the same id. */
+    /* Discard the times if they are too large, or were measured before the
+     * lease's grant_index and so may belong to an earlier lease with the same
+     * id. */
     if (entry->applied < lease->grant_index ||
         countdown.remaining_ms > COUNTDOWN_MAX_MS ||
         countdown.idle_ms > COUNTDOWN_MAX_MS)

@@ -1,7 +1,7 @@
 /* Encodes the records of a range into the response as they are read, in key
- * order. range_sorted.c handles ranges that need sorting. The kvs that do not
- * fit into the buffer form the remainder, which range_slices.c encodes
- * later. */
+ * order. range_sorted.c handles ranges that need sorting or filtering. The kvs
+ * that do not fit into the buffer form the remainder, which range_slices.c
+ * encodes later. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

@@ -65,9 +65,9 @@ int query_range_chunk(struct mvcc_reader *reader,
     range.key = from;
     range.rev = chunk->rev;
     range.limit = chunk->limit;
-    /* Only the last chunk reports the count. Keys at a past revision are
-     * counted one by one, so counting for every chunk would take longer than
-     * reading the chunks. */
+    /* Only the last chunk reports the count, so the others stop counting after
+     * one key more than the limit. Keys at a past revision may have to be
+     * counted one by one. */
     if (!chunk->is_last && !req->count_only)
         range.enough = chunk->limit + 1;
     chunk->sent = 0;

@@ -76,8 +76,6 @@ static int check_op(const Etcdserverpb__RequestOp *op, int64_t budget)
 
 /* ---- keys that are written twice ---- */
 
-/* struct writes collects the put keys and deleted intervals of one branch,
- * including its nested transactions. */
 struct put_key {
     struct bytes key;
 };
@@ -87,6 +85,8 @@ struct interval {
     struct bytes to;
 };
 
+/* The put keys and deleted intervals of one branch, including its nested
+ * transactions. */
 struct writes {
     struct arena *arena;
     struct put_key *puts;
