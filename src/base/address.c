@@ -22,11 +22,10 @@ const char *address_text(const struct sockaddr_storage *address, char *out,
     if (address->ss_family == AF_INET) {
         (void)inet_ntop(AF_INET, &in->sin_addr, host, sizeof(host));
         (void)snprintf(out, size, "%s:%u", host, ntohs(in->sin_port));
-        /* A dual-stack socket reports IPv4 peers as IPv4-mapped IPv6 addresses.
-         * Print the IPv4 form, which is what an operator would search the log
-         * for. */
     } else if (address->ss_family == AF_INET6 &&
                IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr)) {
+        /* A dual-stack socket reports IPv4 peers as IPv4-mapped IPv6 addresses.
+         * Print the IPv4 form, which an operator would search the log for. */
         (void)inet_ntop(AF_INET, &in6->sin6_addr.s6_addr[MAPPED_AT], host,
                         sizeof(host));
         (void)snprintf(out, size, "%s:%u", host, ntohs(in6->sin6_port));

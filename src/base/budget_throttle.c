@@ -89,9 +89,9 @@ static void review_wait(struct budget_account *account)
         resume_account(account);
 }
 
-/* Gives a free overdraft to the first waiting account. Its requests will add to
- * the executing ones, so this waits while those exceed a quarter of the
- * part. */
+/* Gives a free overdraft to the first waiting account, unless executing
+ * requests exceed a quarter of the part: the account's requests would add to
+ * them. */
 static void pass_overdraft(struct budget_part *part)
 {
     struct list *first = list_first(&part->overdraft_queue);

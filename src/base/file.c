@@ -294,8 +294,9 @@ int file_make_dirs(const char *path, struct errmsg *msg)
 #define TRUNCATE_STEP_BYTES ((off_t)1 << 20)
 #define TRUNCATE_PAUSE_NS (2 * NS_PER_MS)
 
-/* Linux grants a write lease only on a file that is open nowhere else. An open during the
- * lease sends a signal, so one is chosen that is ignored by default. */
+/* Linux grants a write lease only on a file that is open nowhere else. An open
+ * during the lease sends a signal to this process. SIGURG is chosen because it
+ * is ignored by default. */
 static bool is_only_opener(int fd)
 {
     return fcntl(fd, F_SETSIG, SIGURG) == 0 &&

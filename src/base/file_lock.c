@@ -30,8 +30,8 @@ int file_lock(const char *path, int flags, int *fd, struct errmsg *msg)
         return err_errno(msg, errno, "%s", path);
     if (flock(*fd, LOCK_EX | LOCK_NB) == 0)
         return 0;
-    /* A read-only file on NFS can only have a shared lock, which still excludes every
-     * process that can write to it. */
+    /* On NFS, a read-only descriptor can take only a shared lock. That still
+     * excludes every process that needs the exclusive lock. */
     if (errno == EBADF && !(flags & O_DIRECTORY) &&
         flock(*fd, LOCK_SH | LOCK_NB) == 0)
         return 0;

@@ -1,5 +1,5 @@
-/* Filters log lines by level, adds time and caller, and writes them to the
- * outputs. */
+/* Keeps the log level and the outputs. Adds the time and the caller to each
+ * line, and writes it to the outputs. */
 #include "chorad/base/log.h"
 
 #include "chorad/base/err.h"

@@ -120,9 +120,9 @@ void log_file_close(struct log_file *file)
 }
 
 /* Waits for the output, and returns false once the time allowed for this second
- * is used up. `refused` means that a write has failed with EAGAIN. This then
- * sleeps for 1 ms, because a terminal that other processes write to can poll as
- * writable and still refuse. */
+ * is used up. `refused` means that a write has failed with EAGAIN. In that case
+ * the function sleeps for 1 ms instead of polling, because a terminal that
+ * other processes write to can poll as writable and still refuse a write. */
 static bool wait_for_reader(struct log_file *file, bool refused)
 {
     struct pollfd p = {.fd = file->fd, .events = POLLOUT};
@@ -158,13 +158,13 @@ static size_t write_bytes(struct log_file *file, const char *data, size_t len)
     size_t most = file->piece > 0 ? file->piece : len;
     size_t done = 0;
 
+    /* A line normally takes one write, so that other processes cannot
+     * interleave with it. It takes more if the disk is full or the output is
+     * not a regular file. */
     while (done < len && takes_more(file)) {
         size_t part = len - done < most ? len - done : most;
         ssize_t n = write(file->fd, data + done, part);
 
-        /* A line normally takes one write, so that other processes cannot
-         * interleave with it. It takes more only if the disk is full or the
-         * output is not a regular file. */
         if (n < 0 && (errno == EINTR ||
                       (errno == EAGAIN && wait_for_reader(file, true))))
             continue;

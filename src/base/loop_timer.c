@@ -25,8 +25,8 @@ struct usage {
     uint64_t blocked;   /* voluntary context switches */
 };
 
-/* The state is per thread, because one process may run several members, each
- * with its own loop. */
+/* The state is per thread, so that calls from threads other than the measured
+ * loop need no lock and have no effect. */
 static _Thread_local struct {
     bool open;
     enum loop_timer_part part;
@@ -123,8 +123,8 @@ void loop_timer_polled(uint64_t polled_ns)
         return;
     if (turn.began_ns == 0)
         begin_turn(clock_mono_ns());
-    /* libuv's poll time has only millisecond resolution, so ignore it unless it
-     * precedes the iteration's start. */
+    /* `polled_ns` is rounded up to a millisecond, so it may be later than the
+     * iteration's first part. */
     if (polled_ns >= turn.began_ns)
         return;
     /* Between the end of the poll and the first part, libuv has run timers and

@@ -208,8 +208,7 @@ static void add_double(_Atomic double *to, double delta)
 {
     double old = atomic_load_explicit(to, memory_order_relaxed);
 
-    /* There is no atomic addition for doubles. Contention is rare, because most
-     * counters are updated by one thread. */
+    /* atomic_fetch_add does not accept doubles. */
     while (!atomic_compare_exchange_weak_explicit(
         to, &old, old + delta, memory_order_relaxed, memory_order_relaxed))
         ;

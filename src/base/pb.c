@@ -6,9 +6,6 @@
 
 #define FIELD_MAX ((UINT32_C(1) << 29) - 1)
 
-/* pb_next rejects the wire types that enum pb_wire omits: those of groups,
- * which proto3 lacks, and the unassigned types 6 and 7. */
-
 /* As in Go, overlong encodings are accepted: 0x80 0x00 is zero. */
 int pb_varint(struct pb_reader *r, uint64_t *out)
 {
@@ -59,6 +56,8 @@ static int get_fixed(struct pb_reader *r, size_t size, uint64_t *out)
     return 0;
 }
 
+/* Rejects the wire types that enum pb_wire omits: those of groups, which proto3
+ * lacks, and the unassigned types 6 and 7. */
 static int get_content(struct pb_reader *r, struct pb_field *field)
 {
     switch (field->wire) {

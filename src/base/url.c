@@ -350,7 +350,6 @@ int urls_parse(struct url_list *urls, const char *text, struct errmsg *msg)
     return 0;
 }
 
-/* Lists are short, so reallocating for each URL is cheap. */
 void urls_add(struct url_list *urls, const struct url *url)
 {
     struct url copy = *url;
