@@ -36,9 +36,9 @@ static void set_events(struct connection *c)
     if (c->lingering || (!c->paused && !c->finishing && !c->peer_ended))
         events |= UV_READABLE;
     else
-        /* While not reading, watch for the peer's FIN. Once that has been
-         * reported, a reset may still follow, and epoll reports it only while
-         * some event is watched. UV_PRIORITIZED serves as that event. */
+        /* While not reading, watch for the peer's FIN. After the FIN, a reset
+         * may still follow, but libuv polls a socket only while some event is
+         * watched. UV_PRIORITIZED serves as that event. */
         events |= c->end_notified ? UV_PRIORITIZED : UV_DISCONNECT;
     if (c->blocked)
         events |= UV_WRITABLE;

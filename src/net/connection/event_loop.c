@@ -81,9 +81,8 @@ static void set_shard_clock(struct shard *shard)
     uint64_t at_ns = min != NULL ? min->key : UINT64_MAX;
     uint64_t now_ns;
 
-    /* One libuv timer serves all of a shard's timers. Most timers are
-     * rescheduled for each request before they expire, and that only updates
-     * the heap. */
+    /* One libuv timer serves all of a shard's timers. It is restarted only if
+     * the earliest deadline has changed. */
     if (at_ns == shard->clock_at_ns || shard->stopping)
         return;
     shard->clock_at_ns = at_ns;
@@ -113,12 +112,13 @@ static void run_timers(struct shard *shard)
 
 void shard_turn(struct shard *shard)
 {
-    /* Read the clock once per iteration, which may handle hundreds of
-     * requests. */
+    /* Later events of the same iteration reuse `now_ns`, which saves a clock
+     * read for each. */
     if (!shard->slept)
         return;
     shard->slept = false;
-    /* Tasks that are posted while sockets are read need no wake-up. */
+    /* Tasks that are posted while sockets are read need no wake-up, because
+     * on_check runs next. */
     atomic_store_explicit(&shard->asleep, false, memory_order_relaxed);
     shard->now_ns = clock_mono_ns();
     shard->turn_ns = shard->now_ns;
@@ -184,10 +184,10 @@ static void keep_awake(struct shard *shard)
         (void)uv_idle_start(&shard->again, on_again);
 }
 
-/* Destroys aborted connections for a limited time. Each may have thousands of
+/* Destroys aborted connections, with a time limit: each may have thousands of
  * watchers to cancel, and many close at once when a proxy disconnects. The
  * limit is DESTROY_NS plus the time that this iteration has taken so far, so
- * that they do not pile up. */
+ * that aborted connections do not pile up on a busy shard. */
 static void destroy_some(struct shard *shard)
 {
     uint64_t now_ns = clock_mono_ns();

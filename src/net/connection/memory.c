@@ -1,5 +1,5 @@
-/* Caches a shard's memory blocks by size. Each request briefly needs a few
- * dozen blocks of the same sizes as the previous one. */
+/* Caches a shard's freed memory blocks by size, so that a request can reuse the
+ * blocks of earlier ones. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -18,8 +18,8 @@ struct block {
     _Alignas(16) uint8_t data[];
 };
 
-/* Returns the index of the free list for `size`. Cached blocks have sizes of 1
- * to BLOCK_SIZES times BLOCK_STEP. */
+/* Returns the index of the free list for `size`. List i holds blocks of
+ * (i + 1) * BLOCK_STEP bytes. */
 static size_t free_list_of(size_t size)
 {
     return (size + BLOCK_STEP - 1) / BLOCK_STEP - 1;

@@ -141,8 +141,8 @@ void connection_put_ref(struct connection *c, struct bytes bytes,
 {
     struct stretch *s;
 
-    /* Release an empty piece at once. Stretches are released only as bytes are
-     * written, so it could stay in the queue. */
+    /* Release an empty piece at once. An entry leaves the queue only as bytes
+     * are written, so an empty one could stay there. */
     if (bytes.len == 0) {
         if (release != NULL)
             release(owner);

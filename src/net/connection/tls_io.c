@@ -15,9 +15,9 @@
 /* The most plaintext that is encrypted at once: a whole number of full
  * records. */
 #define ENCRYPT_BYTES (2 * OUTPUT_BYTES)
-/* A connection with more unsent ciphertext is aborted. A client can request key
- * updates repeatedly without reading, and the responses are queued even if the
- * socket is blocked. */
+/* A connection with more unsent ciphertext than this is aborted. A client can
+ * request key updates repeatedly without reading, and the responses are queued
+ * even if the socket is blocked. */
 #define CIPHERTEXT_MAX (4 * ENCRYPT_BYTES)
 
 static void put_ciphertext(void *arg, struct bytes ciphertext)
@@ -36,9 +36,9 @@ static void recheck_later(struct secure *s)
                         s->connection->shard->now_ns + ms * NS_PER_MS);
 }
 
-/* Closes the connection if the client's certificate is no longer valid. This
- * runs on the shard: it takes a fraction of a millisecond, and the checks are
- * spread out because connections open at different times. */
+/* Closes the connection if the client's certificate is no longer valid. Unlike
+ * the handshake, this runs on the shard's thread. The checks are spread out,
+ * because each connection has its own timer. */
 static void recheck_client(struct shard_timer *timer)
 {
     struct secure *s = container_of(timer, struct secure, recheck);
@@ -91,9 +91,9 @@ static void session_failed(struct connection *c)
     connection_finish(c);
 }
 
-/* The loop runs once, unless the handshake left more input than one read can
- * hold. So, as without TLS, a protocol that pauses gets no more input in this
- * iteration. */
+/* PLAIN_BYTES holds all the plaintext of one socket read, so the loop runs
+ * once, unless the handshake left over more input than that. As without TLS, a
+ * protocol that pauses therefore gets no more input in this iteration. */
 void secure_input(struct connection *c, struct bytes in)
 {
     struct secure *s = c->secure;

@@ -11,8 +11,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
-/* Rejections are logged at once, but a client that keeps retrying must not fill
- * the disk. */
+/* The rate limit for these lines, so that a client that keeps retrying cannot
+ * fill the disk. */
 #define LINES_PER_S 10
 #define FIELDS_MAX 6
 

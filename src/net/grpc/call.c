@@ -279,8 +279,9 @@ void rpc_call_handled(struct call *call, int status, const char *text)
         metric_observe(call->slot->seconds,
                        (double)(clock_mono_ns() - call->pub.start_ns) /
                            NS_PER_S);
-    /* Malformed metadata is not reported to on_status, which records the text
-     * in a trace, because that text quotes the header's value. */
+    /* A call with malformed metadata is not reported to on_status. Its error
+     * text quotes the header's value, and on_status would record that text in a
+     * trace. */
     if (config->on_status != NULL && !call->malformed)
         config->on_status(&call->pub, (enum grpc_code)status, text);
 }

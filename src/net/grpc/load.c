@@ -28,8 +28,8 @@ static bool counts_load(const struct rpc_call *pub)
 
 /* ---- names ---- */
 
-/* Copies the client's address without its port, because the connection can
- * close before the call ends. */
+/* Records the client's address without its port. It is copied now, because the
+ * connection can close before the call ends. */
 void call_load_open(struct call *call)
 {
     const char *peer;

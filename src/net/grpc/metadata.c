@@ -124,8 +124,8 @@ void metadata_keep_trace(struct call *call, struct bytes *kept,
         keep_first(call, kept, value);
 }
 
-/* Reads the metadata that etcd's clients send in addition to gRPC's own. Other
- * headers are ignored. */
+/* Reads the metadata that gRPC itself does not define: that of etcd's clients,
+ * of W3C Trace Context and of grpc-gateway. Other headers are ignored. */
 static void read_own(struct call *call, const struct http2_field *field)
 {
     struct rpc_call *pub = &call->pub;

@@ -88,8 +88,8 @@ static bool has_service(const struct rpc_server *server, const char *name)
     return false;
 }
 
-/* Splits "/service/method" at its last slash. The error messages are
- * grpc-go's. */
+/* Writes grpc-go's error message for an unknown path. "/service/method" is
+ * split at its last slash. */
 void path_describe(const struct rpc_server *server, struct bytes given,
                    char *text, size_t size)
 {

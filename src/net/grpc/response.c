@@ -78,7 +78,7 @@ void rpc_reply(struct rpc_call *pub, struct buf *buf)
     struct buf taken = *buf;
 
     CHECK(pub->method->kind == RPC_UNARY);
-    /* Empty `buf` first: it may be in the call's memory, which the response
+    /* Empty `buf` first: it may be in the call's memory, which responding
      * frees. */
     *buf = (struct buf){0};
     if (taken.len <= COPY_MAX) {

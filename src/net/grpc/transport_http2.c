@@ -130,8 +130,8 @@ static void put_copied(struct http2_stream *stream, struct buf *joined)
 }
 
 /* A reference keeps the whole buffer alive, so a piece that is less than an
- * eighth of its buffer is copied. Otherwise a stalled watcher could hold a
- * thousand times the memory that it is charged for. */
+ * eighth of its buffer is copied. Otherwise a stalled watcher could keep large
+ * buffers in memory for a few unsent bytes of each. */
 static bool is_worth_sharing(const struct rpc_piece *piece)
 {
     return piece->shared != NULL && piece->bytes.len > COPY_MAX &&

@@ -78,8 +78,6 @@ static void notify_head(struct http_exchange *x)
     notify_request(x);
 }
 
-/* The strings are copied, because the HTTP version's buffers may be reused for
- * the next request. */
 bool exchange_begin(struct http_exchange *x, const char *method,
                     const char *target, uint64_t length)
 {
@@ -117,7 +115,8 @@ void exchange_close(struct http_exchange *x)
     x->body_len = 0;
     x->taken = x->paused = x->whole = x->requested = false;
     x->begun = x->bodiless = x->done = x->above = x->aborted = false;
-    /* The connection's next request reuses the arena's memory. */
+    /* With HTTP/1.1, the connection's next request reuses the arena's
+     * memory. */
     arena_reset(&x->arena);
 }
 

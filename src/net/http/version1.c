@@ -59,9 +59,9 @@ static bool read_rest(struct talk *t)
 
 /* ---- the end of an exchange ------------------------------------------ */
 
-/* Closes the exchange once less than SENT_BYTES is queued. Returns true if the
- * connection can read on, and false if too much is still queued or the
- * connection is closing. */
+/* Closes the exchange once less than SENT_BYTES is queued. Returns true if
+ * reading may continue, and false if too much is still queued or the connection
+ * is closing. */
 static bool end_exchange(struct talk *t)
 {
     if (connection_queued(t->connection) >= SENT_BYTES)

@@ -129,9 +129,9 @@ static int on_talk_part(void *arg, struct bytes part)
         t->unwanted += part.len;
         t->closes = t->closes || t->unwanted > UNWANTED_MAX;
     }
-    /* Release the memory reserved for the body once all of it has arrived. If
-     * the budget had made the body wait, the reader would pause below before it
-     * reports the end of the request, and no further input would resume it. */
+    /* Release the reservation once the whole body has arrived. If it stayed
+     * queued for memory, the reader would pause below, before it reports the
+     * end of the request, and no further input would resume it. */
     if (t->x.body_len == t->x.length)
         budget_release(&t->reservation);
     if (!talk_reads_on(t))

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-/* A larger text buffer is not kept for the next message. */
+/* A text buffer larger than this is not kept for the next message. */
 #define TEXT_KEPT ((size_t)1024)
 
 static struct http1_reader *reader_of(const http_parser *parser)

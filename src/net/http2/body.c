@@ -25,7 +25,7 @@ static nghttp2_nv nv_of(const struct http2_header *h)
         .value = (uint8_t *)(uintptr_t)h->value.data,
         .namelen = h->name.len,
         .valuelen = h->value.len,
-        /* Names are literals in our code. */
+        /* http2.h requires the name to be a string literal. */
         .flags = NGHTTP2_NV_FLAG_NO_COPY_NAME,
     };
 
@@ -194,7 +194,8 @@ void http2_put_source(struct http2_stream *s, struct http2_source *source)
     queue_piece(s, piece);
 }
 
-/* Puts a slice in front of the source at the head. The last slice replaces it. */
+/* Inserts a slice before the source that produced it, at the head of the queue.
+ * The last slice replaces the source. */
 static void queue_slice(struct http2_stream *s, struct buf slice)
 {
     struct piece *piece = s->head;

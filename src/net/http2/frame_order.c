@@ -1,5 +1,6 @@
-/* Rejects frames that nghttp2 ignores but RFC 9113 forbids: frames for closed
- * streams (5.1, 5.1.1), and streams that depend on themselves.
+/* Rejects invalid frames that nghttp2 ignores: frames for closed streams (RFC
+ * 9113, 5.1 and 5.1.1), and PRIORITY frames that make a stream depend on itself
+ * (RFC 7540, 5.3.1).
  *
  * A DATA or HEADERS frame is an error if the client has already closed or
  * skipped its stream. If the server reset the stream, the frame may have been

@@ -129,7 +129,7 @@ void guard_ended(struct connection *connection, enum guard_kind kind)
         atomic_fetch_add(&suppressed, 1);
         return;
     }
-    /* If the exchange fails, another shard has just logged this warning. */
+    /* If the compare-and-swap fails, another shard is logging this warning. */
     if (!atomic_compare_exchange_strong(&logged_at_ns, &last_ns, now_ns))
         return;
     log_warn(

@@ -156,7 +156,7 @@ static int on_begin_headers(nghttp2_session *ng, const nghttp2_frame *frame,
     if (frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
         session_event(session, GUARD_HEADERS);
         stream = session_stream(session, frame->hd.stream_id);
-        /* Nothing can follow trailers (RFC 9113, 8.1). */
+        /* Trailers must end the stream (RFC 9113, 8.1). */
         if (stream != NULL && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0)
             http2_reset(stream, NGHTTP2_PROTOCOL_ERROR);
         return 0;
@@ -489,8 +489,8 @@ static bool session_output(void *state)
         connection_finish(c);
         return false;
     }
-    /* If the queue is full, more output may be pending. Being called again is
-     * cheaper than finding out. */
+    /* If the queue is full, nghttp2 may have more output, so request another
+     * call. */
     return connection_room(c) == 0;
 }
 

@@ -31,8 +31,9 @@ nghttp2_option *greeting_option(void)
     /* rate_limit.c limits resets. Legitimate clients that cancel many calls at
      * once would exceed nghttp2's default limit. */
     nghttp2_option_set_stream_reset_rate_limit(option, 1 << 20, 1 << 20);
-    /* The library counts DATA for a stream that the server has reset as a
-     * "glitch", so a client would be disconnected after 1,000 refused puts. */
+    /* nghttp2 counts DATA for a stream that the server has reset as a "glitch".
+     * With the default limit, a client would be disconnected after 1,000
+     * refused puts. */
     if (nghttp2_option_set_glitch_rate_limit != NULL)
         nghttp2_option_set_glitch_rate_limit(option, 1 << 20, 1 << 20);
     /* Raise nghttp2's limit of 1,000 unsent PING and SETTINGS acknowledgements,

@@ -85,8 +85,8 @@ struct http2_stream *stream_new(struct http2_session *session, int32_t id)
     struct http2_stream *s =
         shard_alloc(connection_shard(session->connection), sizeof(*s));
 
-    /* Do not zero `kept`: it is more than half of the struct, and most requests
-     * use few of its entries. */
+    /* Do not zero `kept`: it is large, and keep_field sets each entry before
+     * use. */
     memset(s, 0, offsetof(struct http2_stream, kept));
     s->session = session;
     s->id = id;

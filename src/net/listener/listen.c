@@ -34,14 +34,13 @@ static void set_inherited(int fd)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof(seconds));
 }
 
-/* Clears IPV6_V6ONLY, so that "::" also accepts IPv4 regardless of the system's
- * default. */
+/* Sets the options of a TCP socket. IPV6_V6ONLY is cleared, so that "::" also
+ * accepts IPv4 regardless of the system's default. */
 static int set_options(int fd, const struct listener_address *address,
                        bool reuse_port, bool reuse_address)
 {
     int off = 0;
 
-    /* These options do not apply to unix sockets. */
     if (address->u.any.sa_family == AF_UNIX)
         return 0;
     if (address->u.any.sa_family == AF_INET6 &&

@@ -40,7 +40,8 @@ static int load_authorities(struct context *context, struct bytes pem,
     int err;
 
     if (file[0] == '\0') {
-        /* Parsing the system's CAs takes far longer than a handshake. */
+        /* Parsing the system's CAs is slow, so they are loaded only if a remote
+         * certificate may have to be verified. */
         if (settings_demand_cert(&context->settings) ||
             !context->settings.skip_server_verify)
             (void)X509_STORE_set_default_paths(context->store);
@@ -142,8 +143,8 @@ static SSL_CTX *ssl_ctx_new(const struct context *context, struct errmsg *msg)
             "cannot initialize OpenSSL; check the providers in openssl.cnf");
         return NULL;
     }
-    /* Level 1, as in chain.c. Debian's OpenSSL defaults to level 2, which
-     * refuses keys that etcd accepts. */
+    /* Security level 1, the same as AUTH_LEVEL in chain.c. Debian's OpenSSL
+     * defaults to level 2, which refuses keys that etcd accepts. */
     SSL_CTX_set_security_level(ctx, 1);
     (void)SSL_CTX_set_options(ctx, OPTIONS);
     (void)SSL_CTX_set_mode(ctx, MODES);
@@ -212,7 +213,7 @@ static void set_tickets(struct context *context, int64_t now_s,
     CHECK(SSL_CTX_set_session_id_context(context->server, name,
                                          sizeof(name) - 1) == 1);
     (void)SSL_CTX_set_timeout(context->server, TICKET_S);
-    /* OpenSSL would send two; Go sends one. */
+    /* By default, OpenSSL sends two TLS 1.3 tickets. Go sends one. */
     CHECK(SSL_CTX_set_num_tickets(context->server, 1) == 1);
     CHECK(SSL_CTX_set_session_ticket_cb(context->server, NULL, judge_ticket,
                                         NULL) == 1);

@@ -72,10 +72,10 @@ int crls_check(STACK_OF(X509_CRL) * crls, STACK_OF(X509) * authorities,
 
 /* ---- in a handshake ------------------------------------------------------ */
 
-/* The signature is verified last: for a long list that takes milliseconds. Any
- * trusted CA with the issuer's name may sign the list (RFC 5280, 6.3.3): the CA
- * may have a new key, or `cert` may be a trusted intermediate, at which the
- * chain ends. */
+/* True if a validly signed `crl` lists `cert`. The signature is verified last,
+ * because that is slow for a long list. Besides `issuer`, any trusted CA with
+ * the issuer's name may sign the list (RFC 5280, 6.3.3): the CA may have a new
+ * key, or `cert` may be a trusted intermediate, at which the chain ends. */
 static bool is_revoked(X509_CRL *crl, X509 *cert, const X509 *issuer,
                        STACK_OF(X509) * authorities)
 {

@@ -23,7 +23,8 @@ static void lower_reason(struct errmsg *msg)
         at[2] = (char)tolower((unsigned char)at[2]);
 }
 
-/* The digest also differs between a missing file and an empty one. */
+/* Reads a file and adds it to the digest. The error code is added too, so that
+ * a missing file differs from an empty one. */
 static int read_one(const char *path, struct buf *out, EVP_MD_CTX *digest,
                     struct errmsg *msg)
 {

@@ -1,6 +1,6 @@
 /* Chooses the key exchange groups: those of Go 1.26's defaults, in the same
  * order, that OpenSSL's active providers implement. ML-KEM needs OpenSSL 3.5,
- * and OpenSSL's FIPS provider has no X25519. */
+ * and X25519 may be unavailable in FIPS mode. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

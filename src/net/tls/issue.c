@@ -94,7 +94,7 @@ static GENERAL_NAME *make_name(const char *host)
 {
     GENERAL_NAME *name = GENERAL_NAME_new();
     char normal[ADDRESS_TEXT_MAX];
-    /* A certificate has no place for the zone of an address. */
+    /* address_normal drops an IPv6 zone, which a certificate cannot hold. */
     ASN1_OCTET_STRING *address = address_normal(host, normal, sizeof(normal))
                                      ? a2i_IPADDRESS(normal)
                                      : NULL;
@@ -205,7 +205,7 @@ static void pair_to_pem(X509 *cert, EVP_PKEY *key, struct tls_pair *out)
     BIO *key_bio = BIO_new(BIO_s_secmem());
 
     CHECK(key_bio != NULL);
-    /* PKCS #8 is the only form of a key that Java reads. */
+    /* Write the key as PKCS #8, the form that Java's standard library reads. */
     CHECK(PEM_write_bio_PKCS8PrivateKey(key_bio, key, NULL, NULL, 0, NULL,
                                         NULL) == 1);
     append_cert(cert, &out->cert);

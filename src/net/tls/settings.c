@@ -197,7 +197,8 @@ int tls_check_settings(const struct tls_settings *settings, struct errmsg *msg)
         return err_set(msg, ERR_INVALID,
                        "min version (%s) is greater than max version (%s)",
                        settings->min_version, settings->max_version);
-    /* TLS 1.3 has suites of its own, which can't be chosen in Go. */
+    /* As in etcd, this is an error, because the TLS 1.3 suites are not
+     * configurable. */
     if (min == TLS1_3_VERSION && settings->cipher_suites.n > 0)
         return err_set(
             msg, ERR_INVALID,

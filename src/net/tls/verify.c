@@ -129,7 +129,8 @@ static int check_identity(X509_STORE_CTX *ctx, struct tls_session *session,
         identity_free(identity);
         return err_wrap(msg, err, "tls: failed to verify certificate");
     }
-    /* From here on, the log can name the owner of a rejected certificate. */
+    /* Set the identity before the allowed names and the CRLs are checked, so
+     * that the log can name a certificate that they reject. */
     identity_free(session->identity);
     session->identity = identity;
     return 0;
@@ -188,8 +189,8 @@ int tls_recheck(const struct tls_session *session, struct tls *tls,
         return 0;
     context = tls_context(tls);
     ctx = X509_STORE_CTX_new();
-    /* A resumed session has lost the intermediates. If they are needed this
-     * fails, and the client's next full handshake presents them again. */
+    /* A resumed session has only the leaf, because a ticket holds no
+     * intermediates. If the chain needs them, this check fails. */
     if (ctx != NULL &&
         X509_STORE_CTX_init(ctx, context->store,
                             SSL_get0_peer_certificate(session->ssl),

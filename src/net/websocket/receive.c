@@ -22,7 +22,7 @@
 /* Reading stops once libwslay has queued this many more messages than
  * `queue_max` allows. That bounds the pongs for a client that does not read. */
 #define PONGS_MAX 1024
-/* A larger buffer is not kept for the next message. */
+/* A buffer larger than this is not kept for the next message. */
 #define MESSAGE_KEPT ((size_t)4 * 1024)
 
 /* ---- the library's callbacks ----------------------------------------- */

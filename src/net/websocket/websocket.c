@@ -137,7 +137,8 @@ static int queue_data(struct websocket *ws, enum websocket_kind kind,
         return err == WSLAY_ERR_NOMEM ? ERR_NOMEM : ERR_CANCELED;
     cost = queued_bytes(ws) +
            wslay_event_get_queued_msg_count(ws->library) * MESSAGE_COST;
-    /* The next message waits until `fragments` is free again. */
+    /* `fragments` holds only one message. After its last part, the queue
+     * therefore counts as full until that message is sent. */
     ws->full = (fragmented && last) || cost >= ws->config->queue_max;
     connection_want_output(ws->connection);
     return 0;
@@ -304,9 +305,9 @@ static void socket_input(void *state, const uint8_t *data, size_t len)
     connection_want_output(ws->connection);
 }
 
-/* This also starts a new frame quota for input. It is not called while the
- * socket is blocked, so the server soon stops reading from a client that does
- * not read. */
+/* Sends queued frames, and also resets the FRAMES_A_TURN quota for input
+ * (receive.c). This function is not called while the socket is blocked, so the
+ * server soon stops reading from a client that does not read. */
 static bool socket_output(void *state)
 {
     struct websocket *ws = state;
