@@ -1,8 +1,10 @@
-/* Delays new calls while this member catches up after its startup, or is unavailable, and
- * sends Go clients to other members.
+/* Delays new calls while this member catches up after its startup, or is
+ * unavailable. A call of etcd's Go client may then be redirected: it is refused
+ * with ERR_RETRY_ELSEWHERE, and the client retries it at its next endpoint.
  *
- * A call waits or is refused only before its handler has run. It was therefore never
- * proposed, and its permissions are checked after the wait. */
+ * All this happens before the call's handler runs. A refused call was therefore
+ * never proposed, and a delayed call's permissions are checked after the
+ * wait. */
 #include "chorad/services.h"
 
 #include "call_needs.h"
@@ -27,11 +29,11 @@ struct delayed_call {
     struct rpc_call *call;
     struct shard_timer timer;
     uint64_t poll_ns;
-    enum node_stage stage; /* that it needs; NODE_STARTING if it had that */
+    enum node_stage stage; /* the awaited stage; NODE_STARTING: none */
     enum health_need need;
     bool redirectable;
-    /* The earliest refusal because the member is unavailable. Shutdown or cancellation
-     * ends the wait sooner. */
+    /* When the call may be redirected if the member is still unavailable.
+     * Shutdown or cancellation ends the wait sooner. */
     uint64_t refusal_ns;
     /* Shows whether a member with a stalled disk can still serve this read. */
     struct call_barrier trial;
@@ -84,7 +86,7 @@ static void end_trial(struct call_barrier *barrier, int err)
     rpc_release(delayed->call);
 }
 
-/* The call may be refused before the barrier ends, so the trial holds its memory. */
+/* Holds the call, because it may be refused before the trial barrier ends. */
 static void start_trial(struct delayed_call *delayed)
 {
     rpc_hold(delayed->call);
@@ -93,9 +95,10 @@ static void start_trial(struct delayed_call *delayed)
     call_barrier(&delayed->trial);
 }
 
-/* The request timeout applies without a leader, as at a running member. Other
- * calls wait as long as their clients, as in etcd. So do watches, lease
- * renewals, and all calls to a new member. */
+/* A call fails after the request timeout if the member has found no leader, as
+ * it would after the startup. Watches and lease renewals are exempt, and so is
+ * every call to a member that has never caught up. In the other stages, a call
+ * waits for as long as its client does. */
 static bool has_waited_too_long(const struct rpc_call *call,
                                 const struct node_health *health)
 {
@@ -122,11 +125,13 @@ static int check_startup(const struct delayed_call *delayed,
     return has_waited_too_long(call, health) ? ERR_TIMEOUT : ERR_AGAIN;
 }
 
-/* The same for a redirectable call, after check_startup has returned `err`. */
+/* Decides on a redirectable call, for which check_startup has returned `err`.
+ * Returns 0 if the call may start, ERR_AGAIN if it must wait, or its error. */
 static int check_redirection(const struct delayed_call *delayed,
                              const struct node_health *health, int err)
 {
-    /* The client would not retry a write after ERR_TIMEOUT, so a refusal replaces it. */
+    /* ERR_TIMEOUT is treated like ERR_AGAIN, so that the call can be
+     * redirected. The client would not retry a write after that error. */
     bool awaits_startup = err == ERR_AGAIN || err == ERR_TIMEOUT;
     /* The startup ends with a barrier, so a call that waits for it needs one. */
     enum health_admission admission =
@@ -156,8 +161,9 @@ static int check_delayed_call(const struct delayed_call *delayed)
                                  : err;
 }
 
-/* The trial began after the call, so it also serves as the read's own barrier. A second
- * one might wait for the stalled disk, when the read can no longer be redirected. */
+/* A trial barrier began after the call arrived, so a read whose trial has
+ * passed needs no other barrier. A second one might wait for the stalled disk,
+ * at a time when the read can no longer be redirected. */
 static void start_delayed_call(const struct delayed_call *delayed)
 {
     struct service_local *local = local_of(delayed->call);
@@ -201,7 +207,8 @@ static bool serves_everything(const struct node_health *health)
     return health->stage == NODE_SERVING;
 }
 
-/* A renewal stream always opens. keepalive_redirect ends it if its renewals fail. */
+/* A LeaseKeepAlive stream does not wait for a leader. keepalive_redirect ends
+ * the stream if a renewal cannot reach one. */
 static bool must_wait(const struct rpc_call *call, enum health_need need,
                       const struct node_health *health)
 {

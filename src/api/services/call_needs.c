@@ -40,8 +40,10 @@ static bool reads_local_data(const struct rpc_call *call)
     return is_method(call, "Snapshot") || is_method(call, "LeaseLeases");
 }
 
-/* Watches and membership changes wait even without a quorum. Their permissions
- * are checked only once, and they would take effect when the quorum returns. */
+/* Watches and membership changes wait for NODE_SERVING even if there is no
+ * quorum. Their permissions are checked only once, and this member's auth data
+ * may be stale. If they were accepted, they would take effect when the quorum
+ * returns. */
 enum node_stage call_required_stage(struct rpc_call *call)
 {
     if (node_health(services_of(call)->node).first_read_stage == NODE_SERVING)
@@ -51,9 +53,9 @@ enum node_stage call_required_stage(struct rpc_call *call)
     return reads_local_data(call) ? NODE_LEADERLESS : NODE_SERVING;
 }
 
-/* Some calls are never redirected: Maintenance calls other than Alarm, and membership
- * changes, whose errors guide the operator; and server streams, of which the client retries
- * only Snapshot, which needs no quorum. */
+/* Membership changes, and Maintenance calls other than Alarm, are never
+ * redirected, because the operator needs their real errors. Neither are server
+ * streams: the Go client retries only Snapshot, which needs no quorum. */
 enum health_need call_need(struct rpc_call *call)
 {
     if (!call_is_from_go_client(call) ||
@@ -75,12 +77,15 @@ enum health_need call_need(struct rpc_call *call)
     return NEED_COMMIT;
 }
 
-/* Source: retry.go of etcd's client. Streams are left out, because the client reopens them
- * without a limit. For the same reason, Authenticate counts only with a deadline: without
- * one, it is part of opening a stream.
+/* The list has the unary calls that can be redirected and that retry.go of
+ * etcd's client marks as repeatable. Streams need no long hold, because the
+ * client reopens them without a limit. Authenticate is treated as repeated only
+ * if it has a deadline: without one, it is taken to be part of opening a
+ * stream.
  *
- * Without a leader, etcd fails a proposal with DEADLINE_EXCEEDED, which the client also
- * repeats for a write. A read-only Txn is no proposal, and fails after one timeout. */
+ * Without a leader, etcd fails a proposal with DEADLINE_EXCEEDED, after which
+ * the client repeats even a write. A read-only Txn is not a proposal, so it
+ * fails after one timeout. */
 bool call_is_repeated(const struct rpc_call *call)
 {
     static const char *const repeated[] = {

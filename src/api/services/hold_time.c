@@ -3,10 +3,12 @@
 
 /* With the shortest hold, this many attempts last for one request timeout. */
 #define ATTEMPTS_PER_TIMEOUT 70
-/* A repeated call is held for this share of its remaining time. With default timeouts,
- * 100 attempts then outlast a deadline of two minutes, and 92 % of any longer wait. */
+/* A call that the client repeats is held for its remaining time divided by
+ * this. With default timeouts, 100 attempts then outlast a deadline of up to
+ * two minutes. With a later deadline, they last at least 92% as long as on
+ * etcd, where they take at most 700 s. */
 #define DEADLINE_SHARES 20
-/* During startup, the longest hold is this share of the request timeout. */
+/* During startup, the longest hold is the request timeout divided by this. */
 #define STARTUP_SHARES 7
 
 uint64_t hold_time_ns(bool is_repeated, uint64_t remaining_ns,

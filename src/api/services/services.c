@@ -86,8 +86,9 @@ void services_close_local(void *ctx, void *arg)
 
 /* ---- hooks for the gRPC server and the main loop ---- */
 
-/* A member that has just restarted knows neither its leader nor its current
- * role. Its calls wait, and admission.c repeats both checks. */
+/* A member that has just restarted knows neither its leader nor whether it is a
+ * learner. Its calls therefore pass the gRPC server's leader and learner
+ * checks, and admission.c repeats these checks while the calls wait. */
 static bool has_just_restarted(const struct node *node)
 {
     return node_startup_stage(node) == NODE_STARTING &&

@@ -36,8 +36,8 @@ static char *alarm_text(const struct alarm *alarm, struct arena *arena)
 }
 
 /* Fills in the `errors` field as etcd does: a missing leader, then the alarms.
- * Nothing else belongs there, because cluster managers take any entry for a
- * failed member. Advice goes to the server log and to doctor. */
+ * Nothing else belongs there, because cluster management tools treat a member
+ * with any entry as failed. */
 static void add_errors(struct services *services, struct arena *arena,
                        bool no_leader, Etcdserverpb__StatusResponse *out)
 {
@@ -78,7 +78,7 @@ static int make_status(struct loop_job *job)
     out.islearner = status.is_learner;
     if (storage != NULL)
         out.storageversion = (char *)(uintptr_t)storage;
-    /* As in etcd, a negative setting is reported as it was given. */
+    /* As in etcd, a negative quota is reported as it was configured. */
     out.dbsizequota = services->config.quota_bytes != 0
                           ? services->config.quota_bytes
                           : (int64_t)status.quota_bytes;

@@ -2,9 +2,9 @@
  * token.
  *
  * After a read barrier, it looks up the user's hash, compares the password with
- * bcrypt, and proposes a Raft entry that issues the token. If the auth revision
- * has changed by then, it starts again at the lookup. A signed token is then
- * created on a worker. */
+ * bcrypt, and proposes a Raft entry. If the auth revision has changed when that
+ * entry is applied, it starts again at the lookup. Applying the entry issues a
+ * simple token. A JWT is instead signed afterwards, on a worker. */
 #include "internal.h"
 #include "password_job.h"
 #include "services/phases.h"

@@ -85,9 +85,9 @@ static void compare_on_thread(struct pool_job *pooled)
 
 /* ---- on the shard ---- */
 
-/* The pool serves callers in rotation, and a caller is one user at one host.
- * Neither a host that tries many passwords nor one user's many hosts should
- * keep others from logging in. */
+/* The pool serves callers in rotation, and a caller is one user at one host. A
+ * flood of attempts from one caller thus does not lock out that user at other
+ * hosts, or other users at that host. */
 static void set_password_caller(struct password_job *job, struct bytes user)
 {
     const char *peer = rpc_peer(job->call);

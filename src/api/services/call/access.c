@@ -147,7 +147,8 @@ int64_t access_count(const struct rpc_call *call,
     struct mvcc_range_result result;
 
     counted.want = MVCC_COUNT;
-    /* At a past revision, keys are counted one by one, so stop early. */
+    /* At a past revision, keys may have to be counted one by one, so stop
+     * early. */
     counted.enough = most;
     if (mvcc_range(local_of(call)->source->reader, &counted, NULL, NULL,
                    &result) < 0)

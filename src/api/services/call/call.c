@@ -1,4 +1,5 @@
-/* Decodes requests into messages and encodes messages into responses. */
+/* Decodes requests, builds response headers, and provides small helpers for
+ * responses and streams. */
 #include "services/call.h"
 
 #include "chorad/codec.h"

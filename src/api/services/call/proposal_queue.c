@@ -152,9 +152,10 @@ void proposal_queue_add(struct call_proposal *p)
     await_turn(queue);
 }
 
-/* Returns the error with which to drop a queued proposal, or 0. The server's
- * request timeout applies only while proposals are failing. Without that
- * timeout, a backlog would outlast a lost quorum by minutes. */
+/* Returns the error with which to drop a queued proposal, or 0. A proposal from
+ * call_proposal_start has deadline 0 and is never dropped. The server's request
+ * timeout applies only while proposals are failing, so that the queue empties
+ * soon after the quorum is lost. */
 static int why_dropped(const struct proposal_queue *queue,
                        const struct call_proposal *p, uint64_t now_ns)
 {

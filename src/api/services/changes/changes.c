@@ -1,6 +1,7 @@
-/* Passes batches of changes from the main loop to the followers on this shard.
- * It uses the feed, which closed.h hides from other files, and receives all
- * changes. Each follower must check which clients may see them. */
+/* Passes batches of changes from the main loop to the services that follow them
+ * on this shard. This file uses the feed, which closed.h hides from other
+ * files, and receives all changes. Each following service must check which
+ * clients may see them. */
 #define SERVICES_UNCHECKED_ACCESS
 #include "services/changes.h"
 

@@ -81,9 +81,8 @@ static struct range_group *new_group(struct bytes key, struct bytes end)
     return g;
 }
 
-/* Most watchers watch a single key or one of a few common ranges. Links with
- * the same key or range share a group, so a match compares only once for all of
- * them. */
+/* Links with the same key share a group, so a match compares the key only once
+ * for all of them. */
 static struct range_group *key_group(struct range_index *index,
                                      struct bytes key)
 {
@@ -175,7 +174,8 @@ static void gather(void *arg, const struct range_group *group)
     s->groups[s->n++] = (struct range_group *)(uintptr_t)group;
 }
 
-/* The last visit may free the group, whose list head LIST_FOR_EACH would then read. */
+/* Avoids LIST_FOR_EACH, which would read the group's list head after the last
+ * visit. That visit may free the group. */
 static void visit_links(struct range_group *g,
                         void (*visit)(void *arg, struct range_link *link),
                         void *arg)

@@ -48,10 +48,10 @@ static void open_delete_range(struct rpc_call *call)
                      call->request);
 }
 
-/* The limit on the keys that the range compares of a write transaction may
- * visit in total. Every member evaluates them on its main loop, and again on
- * replay after a restart, where they cannot be canceled. A compare of values or
- * leases reads records, so each of its keys counts RECORD_WEIGHT times. */
+/* The compares of a write transaction may cover this many keys in total. Every
+ * member evaluates compares on its main loop, also on replay after a restart,
+ * and cannot cancel them. A compare of values or leases reads records, so each
+ * of its keys counts RECORD_WEIGHT times. */
 #define COMPARED_MAX 1000000
 #define RECORD_WEIGHT 8
 
@@ -157,7 +157,8 @@ static void start_txn(struct rpc_call *call, Etcdserverpb__TxnRequest *req)
  * more. request_check_txn checks a smaller one after unpacking. */
 #define TXN_OPS_FACTOR 100
 
-/* Must pass before the request is unpacked, which recurses as deep as it is nested. */
+/* Call this before unpacking the request, because the decoder recurses once for
+ * each level of nesting. */
 static int check_txn_size(const struct rpc_call *call)
 {
     int err = codec_txn_depth(call->request);
@@ -235,9 +236,9 @@ bool kv_is_serializable_read(const struct rpc_call *call)
            request_read_range(call->request, &req) == 0 && req.serializable;
 }
 
-/* A learner serves a Range only if it is serializable, because its state may be
- * stale. A rejoining member serves none, because its store may be
- * incomplete. */
+/* As in etcd, a learner serves a Range only if it is serializable. A rejoining
+ * member also counts as a learner, but serves no Range, because its store may
+ * be incomplete. */
 static bool range_on_learner(const struct rpc_call *call)
 {
     return !node_is_rejoining(services_of(call)->node) &&

@@ -47,8 +47,9 @@ void range_response_reply(struct rpc_call *call, const struct access *access,
 {
     size_t held = query_remainder_bytes(&response->rest);
 
-    /* A response that is sent in slices is refused only if its remainder holds
-     * much memory, such as the key list of a sorted range. */
+    /* Under memory pressure, a client that leaves its responses unread is
+     * refused. A response that is sent in slices is exempt, unless its
+     * remainder holds much memory, such as the key list of a sorted range. */
     if ((response->rest.len == 0 ||
          held > service_limits()->whole_response_bytes) &&
         rpc_must_refuse_unread(call)) {

@@ -325,8 +325,8 @@ static void read_turn(struct loop_task *task)
 }
 
 /* A read that needs no barrier runs immediately if it is for one key. Otherwise
- * it is posted, and runs after the input that has already arrived. A call that
- * its client has reset by then costs nothing, and other calls can run between
+ * it is posted, and runs after the input that has already arrived. The read is
+ * then skipped if its client has canceled it, and other calls can run between
  * two such reads. */
 static void begin_read(struct read *read, bool serializable, bool single)
 {

@@ -24,8 +24,9 @@
 #define WAITING_MAX NODE_KEPT_MAX
 /* The time budget for permission checks in one task on the main loop. */
 #define CHECK_NS NS_PER_MS
-/* A cut-off member that still knows a leader gives a renewal this many election
- * timeouts, because the link may be only slow. */
+/* A cut-off member that still knows a leader lets a renewal wait this many
+ * election timeouts before it ends the stream, because the link to the leader
+ * may only be slow. */
 #define RENEWAL_ELECTIONS_MAX 2
 
 /* etcdserverpb.LeaseKeepAliveRequest and Response (proto/rpc_lease.proto). */
@@ -51,7 +52,8 @@ struct keepalive {
     struct batch running;
     struct apply_header header; /* for all responses of the batch */
     struct auth_who *who;       /* NULL until a batch needs auth */
-    /* Ends the stream, after the responses for the renewed leases. */
+    /* If set, the stream ends with this error after the responses for the
+     * renewed leases. */
     int err;
     struct loop_task there;
     struct loop_task back;
@@ -311,8 +313,9 @@ void keepalive_drained(struct rpc_call *call)
     continue_stream(call->state);
 }
 
-/* Renewals need only the leader's response, so they succeed at a member that lags or
- * whose disk hangs. The stream therefore ends only while a renewal waits in vain. */
+/* Renewals need only the leader's response, so they succeed at a member that
+ * lags or whose disk hangs. The stream is therefore redirected only if the
+ * member is cut off from the leader and a renewal is pending. */
 void keepalive_redirect(struct rpc_call *call)
 {
     const struct keepalive *k = call->state;

@@ -44,8 +44,6 @@ static void open_campaign(struct rpc_call *call)
 
 /* ---- Proclaim and Resign: one transaction with a leader's key ------------ */
 
-/* Both calls run one transaction, after granting a lease if none is given. */
-
 struct step {
     struct subrequest request;
     struct rpc_call *call;

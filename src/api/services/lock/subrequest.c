@@ -1,4 +1,5 @@
-/* Runs sub-requests and finishes the calls that make them. */
+/* Proposes the writes that the Lock and Election services make on behalf of
+ * their callers (sub-requests), and responds to the calls. */
 #include "subrequest.h"
 
 #include "chorad/base/clock.h"
@@ -6,8 +7,8 @@
 #include "chorad/codec.h"
 #include "chorad/connection.h"
 
-/* The TTL of the lease that is granted for a call that specifies none. The
- * server does not renew it (source: etcd's defaultSessionTTL). */
+/* The TTL of the lease that is granted for a call that specifies none (source:
+ * etcd's defaultSessionTTL). The server does not renew that lease. */
 #define SESSION_TTL_S 60
 
 enum { RESPONSE_HEADER = 1 };
@@ -48,7 +49,8 @@ static void propose_if_room(void *arg, int err)
                             request->payload);
 }
 
-/* `cost` is charged against the quota, as for a client's own request. */
+/* Checks that `cost` more bytes fit in the quota, as for a client's own
+ * request. A cost of 0 always fits. */
 static void propose_request(struct subrequest *request, enum service_type type,
                             enum request_kind kind,
                             const ProtobufCMessage *message, uint64_t cost)
@@ -95,8 +97,8 @@ void subrequest_delete(struct subrequest *request, struct rpc_call *call,
     int err;
 
     init_request(request, call, then);
-    /* The quota is not checked, because deleting keys is how a full store gains
-     * space. */
+    /* The cost is 0, so that keys can be deleted while the store exceeds its
+     * quota. */
     req.key = (ProtobufCBinaryData){key.len, (uint8_t *)(uintptr_t)key.data};
     err = request_check_delete(&req);
     if (err < 0)

@@ -3,8 +3,8 @@
  * shard's other calls run in between. */
 #include "large.h"
 
-/* Lagging watchers are listed by stream, so that a scan skips all watchers of a
- * stream that is over its budget in one step. */
+/* Lagging watchers are listed by stream, so that a scan can skip all watchers
+ * of a stream that is over its send budget (watch_over_budget) in one step. */
 void watch_fall_behind(struct watcher *watcher, int64_t next_rev)
 {
     struct watch_stream *stream = watcher->stream;
@@ -36,8 +36,6 @@ void watch_leave_behind(struct watcher *watcher)
         stream->shard->crowded = false;
 }
 
-/* The scan is a separate task, so that the shard's other calls run in
- * between. */
 void watch_schedule(struct watch_shard *shard)
 {
     if (shard->catching_up || list_is_empty(&shard->behind))

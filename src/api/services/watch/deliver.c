@@ -110,8 +110,9 @@ static void respond_progress(struct watch_shard *shard)
     }
 }
 
-/* Live watchers that may match the gap catch up from the store. The others stay
- * live, so that a compaction cannot cancel them. */
+/* Live watchers whose range may have changed in the skipped revisions catch up
+ * from the store. The others stay live, because a compaction can cancel only a
+ * lagging watcher. */
 void watch_gap(struct changes_follower *follower, int64_t from,
                const struct mvcc_span *span)
 {

@@ -20,7 +20,7 @@ struct large_target {
 struct watch_large {
     struct watch_shard *shard;
     int64_t rev;
-    bool has_prev; /* the revision before is not pruned */
+    bool has_prev; /* revision `rev` - 1 is not pruned */
     bool measured;
     uint32_t next_sub;
     struct large_target *targets;

@@ -26,10 +26,11 @@ void watch_respond_progress(struct watch_stream *stream)
     struct watch_response response = {.id = -1,
                                       .revision = stream->shard->changes->seen};
 
-    /* Keep the request pending until the shard has seen its revision. Also wait
-     * while `in_gap` is set: watchers then lag because of a revision that the
-     * feed skipped or that has many previous values. etcd's watchers do not lag
-     * for these reasons, so the client expects a response. */
+    /* As in etcd, a request gets no response if a watcher lags. While `in_gap`
+     * is set, however, watchers lag because of a revision that the feed skipped
+     * or that has many previous values. etcd would respond in these cases, so
+     * the request stays pending. It also stays pending until the shard has seen
+     * its revision. */
     if (stream->shard->changes->seen < stream->progress_rev || stream->in_gap)
         return;
     stream->progress_rev = 0;

@@ -7,12 +7,12 @@
  * therefore cannot prolong the turn.
  *
  * These scans alternate with scans for the watchers near the current revision,
- * if there are any. The latter prefer the watchers that fell behind most
+ * if there are any. The latter scans prefer the watchers that fell behind most
  * recently.
  *
- * A stream that exceeds its send budget serves its watchers in rotation: those
- * that were sent events go to the end of its queue, and its next scan must
- * include the longest-waiting one. */
+ * The watchers of a stream that exceeds its send budget are served in rotation:
+ * those that were sent events go to the end of the stream's queue, and the
+ * stream's next scan must include the longest-waiting one. */
 #include "internal.h"
 
 struct choice {
@@ -144,8 +144,8 @@ void watch_end_group(const struct watch_group *group, int64_t next)
         return;
     if (stream->turn_revs <= 0)
         stream->turn_revs = stream->shard->changes->seen - group->from + 1;
-    /* The leader may have stopped before `next`, if other watchers used up the
-     * scan's limit on previous values. */
+    /* The watcher that led the scan may have stopped before `next`, if the scan
+     * reached its limit on previous values. */
     if (leader->next_rev < next)
         next = leader->next_rev;
     /* A scan stops at a large revision, which is then sent separately. Move the

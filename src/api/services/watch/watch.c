@@ -309,8 +309,10 @@ static void stream_drained(struct rpc_call *call)
     rpc_resume(call);
 }
 
-/* After a long outage, a stream ends as it does at shutdown. Only the Go client is known
- * to resume it, so the streams of other clients stay open, as on etcd. */
+/* A stream that requires a leader ends once the leader is lost. Any other
+ * stream ends after a long outage, as it does at shutdown, but only for the Go
+ * client, which is known to resume it. For other clients it stays open, as on
+ * etcd. */
 static void redirect_stream(struct rpc_call *call)
 {
     if (call->has_leader)
