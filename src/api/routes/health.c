@@ -83,7 +83,6 @@ static void on_barrier(struct node_barrier *barrier)
     route_job_done(&inquiry->job);
 }
 
-/* With `linearizable`, the read waits for a read barrier first. */
 static void start_read(struct inquiry *inquiry, bool linearizable)
 {
     struct node_barrier *barrier = &inquiry->job.barrier;
@@ -187,7 +186,9 @@ static void conclude_health(struct inquiry *inquiry, int err)
     put_health(inquiry, err < 0 ? "RANGE ERROR:" : NULL, err_text(err));
 }
 
-/* Checks in etcd's order, cheapest first: alarms, the leader, then a read. */
+/* Checks in etcd's order: alarms, the leader, then a read. The leader check
+ * (health_error) also fails if writes are stalled or the member is not ready
+ * yet. */
 static void run_health(struct route_job *job)
 {
     struct inquiry *inquiry = inquiry_of(job);

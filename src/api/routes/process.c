@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Larger than any /proc file that is read here. */
+/* process_read stops at this many bytes. */
 #define READ_MAX ((size_t)4 << 20)
 
 /* Reads until end of file, because /proc files do not report their size. */

@@ -28,7 +28,8 @@ static void clean_path(struct buf *out, const char *path, size_t len)
         buf_append(out, "/", 1);
 }
 
-/* A backslash is escaped too: browsers read "/\host" as another host. */
+/* Percent-encodes the path. This includes backslashes, because a browser would
+ * follow a redirect to "/\host" to another host. */
 static void append_path(struct buf *out, struct bytes path)
 {
     for (size_t i = 0; i < path.len; i++) {
