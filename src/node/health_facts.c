@@ -12,7 +12,8 @@ void node_check_listener(struct node *node)
 struct node_health node_health(const struct node *node)
 {
     const struct engine_status *status = &node->engine.status;
-    /* Read first, because the other facts are final only after NODE_STARTING. */
+    /* The stage is read first, so that the other facts are at least as recent
+     * as the stage. */
     enum node_stage stage = node_startup_stage(node);
 
     return health_decide(&(struct health_facts){

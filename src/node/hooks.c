@@ -290,9 +290,10 @@ static int64_t end_empty_job(void *arg, struct store_txn *txn)
     return -1;
 }
 
-/* A replay that outruns its compactions grows the store. Near the quota it therefore waits
- * for an empty job, which follows the flush and all queued compactions. Elsewhere it does
- * not, because they can take long and would delay the startup. */
+/* The store grows if a replay applies writes faster than its compactions free
+ * space. Near the quota, the replay therefore waits for an empty job, which
+ * follows the flush and all queued compactions. Otherwise it does not wait for
+ * compactions, which can take long and would delay the startup. */
 static bool hook_flush(void *arg)
 {
     struct node *node = arg;

@@ -84,7 +84,8 @@ static int open_parts(struct node *node, struct errmsg *msg)
         domain_start(&node->domain);
         err = wal_writer_start(&node->engine.writer, node->engine.wal, msg);
     }
-    /* The transport is opened last, because only a running loop can close it. */
+    /* The transport is opened after the last step that can fail, because only a
+     * running loop can close it. */
     if (err == 0) {
         peers.snap_dir = node->snapshotter.dir;
         node->peer_api.uploader = node->uploader;

@@ -1,4 +1,5 @@
-/* Derives a domain's settings and write limits from the member's settings. */
+/* Derives the domain's settings from the member's settings, and measures the
+ * store for the write limits and the quota. */
 #include "node/domain.h"
 
 #include "chorad/base/defaults.h"
@@ -11,8 +12,10 @@
 /* A defragmentation leaves this much disk space for the WAL's growth while
  * flushes are suspended: the unflushed writes and the next segment. */
 #define LOG_GROWTH ((uint64_t)320 << 20)
-/* Unflushed writes that may wait for a copy of the store's file. They take three times
- * their size in memory, and slow the writers above `full_rate_bytes`. */
+/* While another process copies the store's file, flushes wait until this many
+ * bytes are queued, or this fraction of the memory if that is less. Queued
+ * writes take three times their size in memory, and a backlog above
+ * `full_rate_bytes` would lower the write rate. */
 #define COPY_HOLD_BYTES ((uint64_t)16 << 20)
 #define COPY_HOLD_MEMORY_SHARE 32
 

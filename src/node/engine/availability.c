@@ -1,5 +1,6 @@
-/* Measures what this member can complete, and for how long it has not fed its watches.
- * chorad/node_health.h derives the consequences.
+/* Measures which calls this member can complete, and for how long it has been
+ * unable to deliver watch events. chorad/node_health.h derives the
+ * consequences.
  *
  * A follower passes a read barrier once per election timeout. That proves that it reaches
  * the leader, that the leader has a quorum, and that it receives and applies entries. Time
@@ -33,10 +34,11 @@ static uint64_t leader_window_messages(const struct engine *engine)
                : ETCD_INFLIGHT_MESSAGES;
 }
 
-/* Returns whether this follower's stalled WAL has nearly filled the leader's window of
- * in-flight appends. Until then it serves all calls. Once the window is full, its proposals
- * still commit, but it no longer receives them and cannot respond. A proposal cannot be
- * refused afterwards, so the rest of the window is left for those in flight. */
+/* Returns whether this follower's stalled WAL has nearly filled the leader's
+ * window of in-flight appends. Once the window is full, the follower's
+ * proposals still commit, but it no longer receives their entries and cannot
+ * respond. A request cannot be refused after it was proposed, so the rest of
+ * the window is left for the proposals in flight. */
 static bool window_is_closing(const struct engine *engine)
 {
     uint64_t messages = engine->appends.submitted - engine->appends.finished;
@@ -52,8 +54,8 @@ static bool window_is_closing(const struct engine *engine)
             status.unsynced_size > write_limits()->inflight_bytes * 3 / 4);
 }
 
-/* A leader that has handed over because of a stall is blocked at once, because it receives
- * no further entries until its sync ends. */
+/* A former leader that has handed over because of a stall counts as blocked at
+ * once, because it receives no further entries until its sync ends. */
 static bool disk_blocks_follower(const struct engine *engine)
 {
     if (engine->role == RAFT_LEADER)
@@ -168,7 +170,7 @@ static void count_follower_tick(struct engine *engine)
     }
     a->unreached_ticks += engine->reads.round != NULL;
     a->detached_ticks = is_detached(engine) ? a->detached_ticks + 1 : 0;
-    /* A member that lags still feeds its watches while it applies entries. */
+    /* A lagging member still delivers watch events while it applies entries. */
     a->unfed_ticks = engine->applied == a->applied ? a->unfed_ticks + 1 : 0;
 }
 

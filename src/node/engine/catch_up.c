@@ -27,9 +27,10 @@ bool engine_lags_since_startup(const struct engine *engine)
     return is_catching_up(engine) && has_received(engine, REPLAY_BACKLOG_BYTES);
 }
 
-/* During a replay, the backlog is the entries that wait for its end. Afterwards it is the
- * unflushed and the unapplied ones. The latter do not count while none can be applied,
- * because their commit may arrive only with the next append. */
+/* During a replay, the backlog consists of the entries received since startup.
+ * Afterwards it consists of the unflushed writes and the unapplied entries.
+ * Unapplied entries do not count while none can be applied, because their
+ * commit may arrive only with the next append. */
 static bool backlog_exceeds(const struct engine *engine, uint64_t bytes)
 {
     uint64_t unflushed;
@@ -59,10 +60,11 @@ bool engine_drops_to_catch_up(struct engine *engine,
     return true;
 }
 
-/* The leader would notice the loss only with its next heartbeat, and one backlog per
- * heartbeat interval may be less than the clients write. Raft is therefore given the last
- * dropped append without its entries and commit index, which is like a delayed probe. The
- * response makes the leader send again at once. */
+/* The leader would notice the dropped appends only after its next heartbeat.
+ * This member would then receive at most REPLAY_BACKLOG_BYTES per heartbeat
+ * interval, which may be less than the clients write. Raft is therefore given
+ * the last dropped append without its entries and commit index, like a delayed
+ * probe. The response makes the leader send again at once. */
 static void resume_leader(struct engine *engine)
 {
     struct raft_message probe = engine->replay.dropped;

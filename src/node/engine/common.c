@@ -1,4 +1,5 @@
-/* Provides what all engine files use: fatal errors, request ids and tasks. */
+/* Provides the engine's shared helpers: fatal errors, request ids, timeouts and
+ * tasks. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

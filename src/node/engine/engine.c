@@ -11,7 +11,8 @@
 
 /* The limit on the entries in one append message (source: etcd's maxSizePerMsg). */
 #define MESSAGE_BYTES ((uint64_t)1 << 20)
-/* The limit on the committed entries in one update. A single entry may exceed it. */
+/* The limit on the bytes of committed entries in one Raft update. A single
+ * entry may exceed it. */
 #define APPLY_BYTES ((uint64_t)64 << 10)
 /* The time limit for tasks in one call of engine_turn. A client can have
  * hundreds queued. */
@@ -26,9 +27,10 @@ static void engine_turn(void *arg)
 {
     struct engine *engine = arg;
     enum loop_timer_part before = loop_timer_part(TURN_LOG);
-    /* Take no new requests while a committed batch is still being applied in
-     * slices. Otherwise the apply backlog would keep growing. A replay wakes the
-     * loop by itself, because it may have to wait for a flush. */
+    /* Take no new requests while committed entries wait to be applied.
+     * Otherwise the apply backlog would keep growing. Another pass is scheduled
+     * below, except during a replay, which may have to wait for a flush and
+     * wakes the loop itself. */
     bool behind = engine_has_committed(engine);
     bool more;
 
@@ -234,8 +236,8 @@ void engine_stop(struct engine *engine)
     engine_check_transfers(engine, clock_mono_ns());
 }
 
-/* Background jobs and WAL writer jobs complete through the loop, so the handles
- * must stay open until the last one has finished. */
+/* Background jobs and other operations that called engine_hold complete through
+ * the loop, so the handles must stay open until the last one has finished. */
 static void wait_for_works(uv_timer_t *timer)
 {
     struct engine *engine = timer->data;

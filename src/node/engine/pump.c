@@ -214,7 +214,8 @@ void engine_take_appended(struct engine *engine)
         queued = queued->next;
         take_back(engine, append);
     }
-    /* A failure ends the pump before it has returned these. */
+    /* After a failure, the pump may have exited without finishing the
+     * commit-only appends in `appends.idle`. */
     if (engine->failed)
         finish_idle_appends(engine);
     engine_set_batching(engine);
@@ -271,7 +272,9 @@ bool engine_apply_next(struct engine *engine, const struct raft_entry *entry,
     CHECK(entry->index == engine->applied + 1); /* invariant 2 */
     engine->applying = !engine->hooks->apply(engine->arg, entry, now_ns);
     check_may_change(engine);
-    /* The entry may have failed, and no read barrier may then pass it. */
+    /* If the engine has halted or failed, the entry may not have taken effect.
+     * `applied` must then not advance, or read barriers would pass the
+     * entry. */
     if (engine->applying || engine->halted || engine->failed)
         return false;
     engine->applied = entry->index;

@@ -1,9 +1,10 @@
 /* Applies the entries that were committed before startup and that the store lacks.
  *
- * Raft's log holds only the newest of them, so older ones are read from the WAL again. Raft
- * counts them all as applied, and until they are, it neither hands out later entries nor
- * campaigns. It does vote and append. The replay waits for the store's flushes, so its
- * memory does not depend on its length. */
+ * Raft's log may hold only the newest of these entries; older ones are read
+ * from the WAL again. Raft counts all of them as applied. Until the replay
+ * ends, Raft neither returns later entries for applying nor campaigns, but it
+ * does vote and append. The replay waits for the store's flushes, so its memory
+ * does not depend on its length. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

@@ -64,7 +64,8 @@ void engine_update_backlog(struct engine *engine)
     if (engine->role != RAFT_LEADER)
         return;
     members = raft_progress(engine->raft, progress, RAFT_CONF_CHANGES_MAX);
-    /* A lagging follower may have a small backlog only because it receives little. */
+    /* Lagging followers are skipped: their backlog may be small only because
+     * they receive few entries. */
     for (size_t i = 0; i < members && i < RAFT_CONF_CHANGES_MAX; i++) {
         const struct raft_progress_status *p = &progress[i];
 

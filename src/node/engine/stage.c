@@ -1,15 +1,15 @@
 /* Tracks how far this member has caught up since its startup; see enum node_stage.
  *
- * A follower passes a read barrier whenever it learns of a leader (freshness.c). For a
- * leader, the first applied entry of its term proves the same. Neither adds a request to
- * the startup. */
+ * A follower has caught up when it passes the read barrier that it starts on
+ * learning of a leader (freshness.c). A leader has caught up when it has
+ * applied the first entry of its term. */
 #include "internal.h"
 
 #define STAGE_LEADERLESS_ELECTIONS 2
 
-/* The only voter needs no other member, however long its election takes. Until
- * then it may lack acknowledged writes, because the WAL's commit index can
- * lag. */
+/* The only voter never counts as leaderless, however long its election takes.
+ * It must not serve local reads before that election: the WAL's commit index
+ * can lag, so acknowledged writes may be unapplied. */
 static bool has_found_no_quorum(const struct engine *engine)
 {
     const struct raft_ids *voters = &engine->conf.voters;
@@ -47,7 +47,9 @@ void engine_check_stage(struct engine *engine, uint64_t now_ns)
 
 void engine_begin_serving(struct engine *engine)
 {
-    /* A leader calls this for each update, and every call reads the stage. */
+    /* Avoid a redundant write to a shared cache line: a leader calls this
+     * function for each Raft update, and other threads read the stage for every
+     * client call. */
     if (atomic_load(&engine->status.stage) != NODE_SERVING)
         atomic_store(&engine->status.stage, NODE_SERVING);
 }

@@ -12,8 +12,8 @@
 #include "chorad/write_limits.h"
 
 /* On a slow disk, timeout_factor stretches the election timeout to about this
- * many syncs. An election takes two, and the others spread the members'
- * timeouts apart. */
+ * many syncs. An election takes two syncs. The remaining time separates the
+ * members' randomized timeouts. */
 #define SYNCS_PER_TIMEOUT 4
 /* The election timeout is stretched by at most this factor, which bounds the
  * wait for an election after the disks have recovered. */

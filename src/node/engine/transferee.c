@@ -1,13 +1,15 @@
 /* Decides which voters may receive leadership in a transfer that no operator has asked for.
  *
- * Raft works over connections that only one side can open, but followers forward lease
- * renewals to the leader's registered URL. A voter is therefore *reachable* only if the
- * leader has dialed it there, and as many voters have dialed it as have dialed the leader.
- * It is *stable* once it has been connected and responding for a waiting time.
+ * Raft works over connections that only one side can open, but followers
+ * forward lease renewals to the leader's registered URL. A voter is therefore
+ * *reachable* only if the leader has dialed the voter's registered URL, and at
+ * least as many voters have dialed the voter as have dialed the leader. It is
+ * *stable* once it has been connected and responding for a waiting time.
  *
- * A voter has a *shortfall* while fewer voters have dialed it than have dialed the leader.
- * The leader remembers a lasting shortfall, because the counts become equal when the voter
- * that cannot dial it stops.
+ * A voter has a *shortfall* while fewer voters have dialed it than have dialed
+ * the leader. The leader remembers a lasting shortfall. Otherwise the shortfall
+ * would be hidden whenever the member that cannot dial the voter is down,
+ * because the two counts are then equal.
  *
  * A *failure* is a transfer that the voter did not complete, or a leadership that it lost
  * without a transfer. Each doubles its waiting time. Every member counts the failures, so
@@ -59,7 +61,7 @@ void engine_note_link(struct engine *engine, uint64_t id,
 {
     struct transferee *voter = engine_transferee(engine, id);
 
-    /* A restart or a reconnect may have removed the cause. */
+    /* A restart or a reconnect may have removed the cause of the shortfall. */
     if (voter->dialed_since_ns != dialed_since_ns)
         voter->shortfall = (struct dial_shortfall){0};
     voter->dialed_since_ns = dialed_since_ns;
@@ -158,7 +160,9 @@ void engine_check_transferees(struct engine *engine, uint64_t now_ns)
         const struct transferee *voter =
             find_transferee(engine, voters->ids[i]);
 
-        /* The streams of a voter that hangs stay open, but it dials no restarted member. */
+        /* A silent voter does not count. If it hangs, its streams to the leader
+         * stay open, but it does not dial a restarted member, which would then
+         * appear to have a shortfall. */
         engine->transferees.dialed_by +=
             voters->ids[i] == engine->config.member_id ||
             (voter->has_dialed && !is_silent(engine, voter->id, now_ns));
@@ -188,7 +192,7 @@ bool engine_quorum_needs(const struct engine *engine, uint64_t id)
     return raft_ids_has(voters, id) && others <= voters->count / 2;
 }
 
-/* ---- the rule ---- */
+/* ---- whether a voter may receive leadership ---- */
 
 static bool is_reachable(const struct engine *engine, uint64_t id)
 {

@@ -90,8 +90,9 @@ const char *engine_receive(struct engine *engine,
     if (engine_ends(engine) || engine->raft == NULL ||
         engine->hooks->is_removed(engine->arg, message->from))
         return NULL;
-    /* A snapshot cannot replace the state in the middle of an entry. To Raft this is a
-     * lost message, and the leader sends another. */
+    /* A snapshot cannot replace the state while an entry is half applied. To
+     * Raft, the dropped snapshot is a lost message, and the leader sends
+     * another. */
     if (message->type == RAFT_MSG_SNAP && engine->applying)
         return NULL;
     why = engine_refusal(engine, message);

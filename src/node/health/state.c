@@ -17,7 +17,8 @@ static const char *decide_health_error(const struct health_facts *facts)
         return "RAFT NO LEADER";
     if (blocks_writes(facts))
         return "WRITES STALLED";
-    /* etcd does not respond on its client port until it is ready. */
+    /* etcd does not respond on its client port until it is ready, so its
+     * /health never succeeds before then either. */
     return facts->is_published ? NULL : "NOT READY";
 }
 
@@ -61,7 +62,7 @@ struct node_health health_decide(const struct health_facts *facts)
         .refusal = facts->refusal,
         .health_error = decide_health_error(facts),
         .ready_error = decide_ready_error(facts),
-        /* As in etcd, unless decide_redirection restricts it. */
+        /* decide_redirection adds conditions to `is_serving`. */
         .is_serving = facts->refusal == NULL,
         .stage = facts->stage,
         /* The store of a member that has never caught up may be empty. */

@@ -135,10 +135,10 @@ static bool write_checkpoints(struct leases *leases, uint64_t now_ns)
 }
 
 /* Returns since when a client may have been unable to renew, or `now_ns`. That
- * is the arrival of the oldest pending renewal, or the first tick at which the
- * current large entry was half applied, because a client's write may wait for
- * that entry. A queue of small entries does not count, because it may never
- * end. */
+ * is the arrival of the oldest pending renewal or, if earlier, the first tick
+ * at which the current large entry was half applied. The entry counts because a
+ * client may renew only after its write, which waits for that entry. A queue of
+ * small entries does not count, because it may never end. */
 static uint64_t pending_since(struct leases *leases, uint64_t now_ns)
 {
     const struct engine *engine = leases->engine;
@@ -168,8 +168,6 @@ void leases_check_expiry(struct leases *leases, uint64_t now_ns)
     if (now_ns - leases->last_checkpoint_ns < CHECKPOINTS_EVERY_NS)
         return;
     leases->last_checkpoint_ns = now_ns;
-    /* The loop is bounded, because tens of thousands of leases may be due
-     * together after startup. */
     for (int i = 0; i < CHECKPOINT_REQUESTS; i++)
         if (!write_checkpoints(leases, now_ns))
             break;

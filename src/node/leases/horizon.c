@@ -1,4 +1,4 @@
-/* Implements the expiry horizon. */
+/* Computes the time up to which the leader may expire leases (horizon.h). */
 #include "horizon.h"
 
 uint64_t horizon_tick(struct horizon *horizon, uint64_t now_ns,

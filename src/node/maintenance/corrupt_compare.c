@@ -40,7 +40,8 @@ bool corrupt_is_comparable(const struct mvcc_hash *own,
     return response->known && response->hash.compact_rev == own->compact_rev;
 }
 
-/* Returns the response's hash, or this member's if the two are equivalent. */
+/* Returns this member's hash if mvcc_hash_matches accepts the response's hash,
+ * and otherwise the response's. */
 static uint32_t normalized_hash(const struct mvcc_hash *own,
                                 const struct corrupt_response *response)
 {

@@ -1,5 +1,5 @@
-/* Publishes the member's name and URLs to the cluster. The member serves
- * clients from then on. */
+/* Publishes the member's name and client URLs to the cluster, and then reports
+ * the member as ready. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

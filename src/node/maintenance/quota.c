@@ -92,7 +92,8 @@ static void continue_over_quota(struct quota_check *q)
     uint64_t now_ns = clock_mono_ns();
 
     q->due_ns = now_ns + VERDICT_NS;
-    /* maintenance_warn_beside_etcd covers the other case. */
+    /* While a voter runs etcd, maintenance_warn_beside_etcd logs the warning
+     * instead. */
     if (!q->facts.beside_etcd &&
         log_rate_is_due(&q->warn_ns, now_ns, WARN_EVERY_NS))
         log_warn("this member's database has reached the quota, but a quorum "
@@ -152,8 +153,10 @@ static void on_size_poll_ended(struct ask_all *ask)
 
 /* ---- polling the other voters ---- */
 
-/* etcd does not serve GET /chorad/status, and a proxy may refuse it. An etcd member has the
- * same data as this one. */
+/* Returns the size to assume for a voter that has refused GET /chorad/status.
+ * etcd does not serve that path, and has the same data as this member, so this
+ * member's size is used. If the voter runs chorad, a proxy may have refused the
+ * request, and the size is unknown. */
 static uint64_t assumed_size(const struct maintenance *maintenance, uint64_t id)
 {
     const struct peers *peers = maintenance->members->remote.peers;
@@ -171,7 +174,8 @@ static void on_size_status(struct ask_all *ask, uint64_t id, int err,
     struct member_status status = {0};
 
     if (err == 0 && code >= 400 && code < 500) {
-        /* After a restart, this can precede the first stream to that member. */
+        /* After a restart, this response can arrive before a stream to that
+         * member has shown that it runs etcd. */
         q->facts.beside_etcd |= assumed != QUOTA_SIZE_UNKNOWN;
         buf_append(&q->sizes, &assumed, sizeof(assumed));
     } else if (err == 0 && code == 200 &&

@@ -1,6 +1,7 @@
-/* Checks that the cluster's data fits this member's quota, when the member joins and while
- * it runs beside etcd. A joining member has raised no alarm and published no name, so every
- * startup repeats its check until it passes. */
+/* Checks that the cluster's data fits this member's quota, when the member
+ * joins and while a voter runs etcd. A member counts as joining until it has
+ * published its name, which follows the check. Every startup therefore repeats
+ * the check until it passes. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -67,7 +68,8 @@ bool maintenance_admit_joiner(struct maintenance *maintenance)
     if (!domain_is_joining(domain) ||
         maintenance->members->remote.peers == NULL)
         return true;
-    /* Replaying the log can leave free pages that the others have returned since. */
+    /* Only the pages in use count. Replaying the log can leave free pages that
+     * the other members have since released by defragmenting. */
     fit.store_bytes = store_size(domain->store).in_use;
     fit.from_chorad = !maintenance_is_beside_etcd(maintenance);
     fit.has_alarm = alarms_active(domain->alarms, ALARM_NOSPACE);

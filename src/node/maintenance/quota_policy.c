@@ -17,13 +17,14 @@ static uint64_t size_reached_by(const struct quota_facts *facts, size_t count)
     return largest;
 }
 
-/* The others are measured against this member's quota, so the smallest quota limits the
- * cluster, as in etcd. They count as full from 90 % on, because the sizes of healthy
- * members differ a little.
+/* Returns the free space of another voter whose database has `size` bytes. It
+ * is measured against this member's quota, so the smallest quota limits the
+ * cluster, as in etcd. A voter counts as full from 90 % on, because the sizes
+ * of healthy members differ a little.
  *
- * etcd enforces its own quota, and needs at least half as much space for the same data.
- * Halving the sizes beside it keeps a migration from stopping writes, and still bounds
- * the stores. */
+ * While a voter runs etcd, all sizes count as half. etcd enforces its own
+ * quota, and the same data can take more space in chorad. Halving keeps a
+ * migration from stopping writes, and still bounds the stores. */
 static uint64_t room_of(const struct quota_facts *facts, uint64_t size)
 {
     uint64_t usable = facts->quota_bytes - facts->quota_bytes / 10;
@@ -50,7 +51,8 @@ struct quota_verdict quota_decide(const struct quota_facts *facts)
 
     if (others == 0)
         return (struct quota_verdict){.action = QUOTA_ALARM};
-    /* A network fault does not make the cluster full. */
+    /* If too few voters have responded, the previous verdict's free space
+     * applies, so that a network fault does not raise the alarm. */
     if (facts->n_sizes >= others)
         room = room_of(facts, size_reached_by(facts, others));
     else if (facts->cost >= room || facts->is_stuck)
@@ -59,8 +61,9 @@ struct quota_verdict quota_decide(const struct quota_facts *facts)
         return (struct quota_verdict){.action = QUOTA_ALARM};
     if (!facts->is_stuck)
         return (struct quota_verdict){QUOTA_CONTINUE, room};
-    /* If the quorum needs this member, only the alarm can bound its store, and it
-     * keeps reads available. */
+    /* The store would grow without bound. If the quorum needs this member, it
+     * raises the alarm instead of exiting, which stops writes but keeps reads
+     * available. */
     return (struct quota_verdict){
         .action = others_have_quorum(facts) ? QUOTA_EXIT : QUOTA_ALARM};
 }

@@ -7,9 +7,11 @@
  * Peers dial only registered URLs. A stream that one of them opens therefore outweighs all
  * other evidence, which may rest on an outdated membership or on another view of the network.
  *
- * A process whose startup has ignored --force-new-cluster does not continue without either
- * proof. All members may be in that state, in a network in which none can reach its own URL.
- * Such a process opens no streams, so it dials its peers with MEMBERS_DIALED_PATH instead. */
+ * A process whose startup has ignored --force-new-cluster continues only after
+ * it has responded at its own URL or a peer has dialed it, unless it has been
+ * the only member. All members may be waiting for that, in a network in which
+ * none can reach its own URL. Such a process opens no streams, so it dials its
+ * peers with MEMBERS_DIALED_PATH instead. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -19,8 +21,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* A fenced process delays nothing by waiting, so it allows this many election timeouts for
- * each call. */
+/* A process that is treated as a copy delays nothing by waiting, so it allows
+ * this many election timeouts for each call. */
 #define FENCED_CALL_ELECTIONS 5
 
 static void end_own_url_wait(struct members *members)
@@ -30,7 +32,8 @@ static void end_own_url_wait(struct members *members)
         peers_suspend(members->remote.peers, members->is_copy);
 }
 
-/* `was_alone` is the new value for the identity. */
+/* Records that this process is the registered member. chorad/identity.h
+ * explains `was_alone`. */
 static void confirm_original(struct members *members, bool was_alone)
 {
     struct identity *identity = &members->identity;
@@ -121,8 +124,9 @@ static void on_peer_dialed(struct peers_call *call, int err, unsigned status,
     on_own_url_named(call, ERR_IO, 0, (struct bytes){0});
 }
 
-/* The startup has ignored the flag, because it took this process for the registered member.
- * On a copy whose original is stopped, clients would then change the original cluster. */
+/* Startup has ignored --force-new-cluster, because it took this process for the
+ * registered member. If the process is a copy whose original is stopped, its
+ * clients would change the original cluster, so it is treated as a copy. */
 static void suspect_forced_copy(struct members *members)
 {
     if (members->is_copy)
@@ -188,9 +192,11 @@ void members_check_own_url(struct members *members)
     if (is_own_url_settled(members) || check->target != NULL ||
         engine_ends(members->engine) || clock_mono_ns() < check->due_ns)
         return;
-    /* A young member finds its peers in the WAL, not in the store. */
+    /* The store of a new member may lack the membership until the entries in
+     * its WAL are applied. */
     if (self == NULL || peers->count == 0) {
-        /* A member that is really alone has no other cluster to change. */
+        /* If all entries are applied and there is no peer, this process cannot
+         * affect another member. */
         if (self != NULL &&
             members->engine->applied == raft_last_index(members->engine->raft))
             confirm_original(members, members->identity.forced);

@@ -34,7 +34,7 @@ struct peer_process {
     /* Process ids; 0: none. */
     uint64_t accepted;
     uint64_t copy;
-    uint64_t claimant; /* the reason for `call`, while that is pending */
+    uint64_t claimant; /* the new process, while `call` is pending */
     uint64_t previous; /* `accepted` when the call began */
     struct peers_call call;
     uint64_t heard_ns; /* the last message of the accepted process; 0: none */
@@ -84,7 +84,8 @@ uint64_t members_read_process(const struct members *members, uint64_t id,
     memcpy(text, body.data, body.len);
     if (strtoull(at, &at, 16) != id)
         return 0;
-    /* An emptied member can have the same id, but is not the original. */
+    /* A member whose data directory was emptied can have the same id, but is
+     * not the original. */
     directory = strtoull(at, &at, 16);
     if (known != 0 && directory != known)
         return 0;
@@ -197,8 +198,9 @@ static bool is_older_process_at_url(const struct peer_process *peer,
                0;
 }
 
-/* The claimant ran before the request was sent. If another process responds, the claimant
- * is therefore a copy or has exited. It cannot be that process's successor. */
+/* The new process (`claimant`) was running before the request was sent. If
+ * another process responds at the URL, the claimant cannot be its successor,
+ * and so is a copy or has exited. */
 static void on_process_named(struct peers_call *call, int err, unsigned status,
                              struct bytes body)
 {

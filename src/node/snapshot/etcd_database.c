@@ -7,7 +7,9 @@
 
 #include <stdlib.h>
 
-/* A member that keeps crashing soon after its startup leaves the file for etcd. */
+/* The first job only warns, and the file is hidden this much later. If the
+ * member keeps crashing soon after its startup, etcd therefore still finds the
+ * file. */
 #define HIDE_EVERY_NS NS_PER_MIN
 
 struct hiding {

@@ -187,11 +187,12 @@ static void flush_done(void *arg, int err)
  * and hold.c keeps the entries after it. Other members keep entries for a peer
  * that was briefly down, and followers do so in case they become leader.
  *
- * Freed entries are never read back from the WAL; a member that needs them is
- * sent the whole store. A leader therefore keeps up to LACKING_BYTES while a
- * member lacks them, within a share of its memory.
+ * Freed entries are never read back from the WAL for replication; a member that
+ * needs them is sent the whole store. A leader therefore keeps up to
+ * LACKING_BYTES while a member lacks them, within a share of its memory.
  *
- * A member that catches up after its startup keeps little more than its backlog. */
+ * A member that catches up after its startup keeps CATCH_UP_BYTES, which is
+ * little more than its backlog (engine/catch_up.c). */
 #define ALONE_BYTES ((uint64_t)4 << 20)
 #define CLUSTER_BYTES ((uint64_t)64 << 20)
 #define LACKING_BYTES ((uint64_t)256 << 20)
