@@ -33,8 +33,9 @@ static const char *backup_url_of(struct diagnosis *d,
     return url != NULL ? url : "URL";
 }
 
-/* Returns whether all members that respond report the same S3 endpoint in use. Their flags
- * can then differ, because a variable or a profile can also set it. */
+/* Returns whether all members that respond use the same S3 endpoint. Their
+ * --backup-s3-endpoint may then differ, because an environment variable or an
+ * AWS profile can also set the endpoint. */
 static bool share_s3_endpoint(struct diagnosis *d)
 {
     const char *flag = "backup-s3-endpoint-in-use";

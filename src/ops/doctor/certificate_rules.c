@@ -5,9 +5,11 @@
 
 #define CERTIFICATE_WARNING_S (14 * DAY_S)
 #define CERTIFICATE_CRITICAL_S (2 * DAY_S)
-/* chorad starts a certificate this much before it issues it. */
+/* chorad backdates the certificates that it issues by this much
+ * (PKI_BACKDATE_S). */
 #define CERTIFICATE_BACKDATE_S 300
-/* A member checks its certificates, and then reloads them, within 5 s each. */
+/* The time that a renewal may take. A managed member checks every 5 s whether
+ * one is due, and then reloads the file within another 5 s. */
 #define RENEWAL_GRACE_S 15
 
 struct expiry {
@@ -26,7 +28,8 @@ static double usable_lifetime_s(struct expiry expiry)
                : expiry.lifetime_s;
 }
 
-/* Other issuers, such as cert-manager, renew after two thirds of the lifetime. */
+/* A managed host renews a certificate after half of its lifetime. Other
+ * issuers, such as cert-manager, renew after two thirds. */
 static bool needs_renewal(struct expiry expiry)
 {
     double lifetime_s = usable_lifetime_s(expiry);
@@ -113,8 +116,9 @@ static void check_trust_files(struct diagnosis *d)
                       NULL);
 }
 
-/* Returns the overdue certificate that expires first. Its `left_s` is infinite if there is
- * none. A managed host can be given a server certificate from another CA. */
+/* Returns the overdue certificate that expires first. Its `left_s` is infinite
+ * if there is none. `dir` is the member's cluster directory, or NULL. A managed
+ * host does not renew a server certificate from outside that directory. */
 static struct expiry find_overdue(struct diagnosis *d, const char *dir)
 {
     const double *facts = d->member->facts;
@@ -122,7 +126,9 @@ static struct expiry find_overdue(struct diagnosis *d, const char *dir)
         dir != NULL &&
         diagnosis_setting_is(d, d->member, "cert-file",
                              diagnosis_format(d, "%s/server.pem", dir));
-    /* Older releases report no lifetimes, but the collector sees the server's. */
+    /* Older releases report no lifetimes. The doctor reads the server
+     * certificate's lifetime in the TLS handshake, and assumes the same for a
+     * managed host's peer certificate. */
     double assumed_s = own_server ? facts[DOCTOR_SERVER_LIFETIME] : NAN;
     const struct expiry all[] = {
         {facts[DOCTOR_SERVER_EXPIRY], facts[DOCTOR_SERVER_LIFETIME],

@@ -13,8 +13,9 @@ const char *member_cluster_dir(struct diagnosis *d,
     return dir != NULL && dir[0] != '\0' ? dir : NULL;
 }
 
-/* Returns the --dir of the host's "chorad cluster" commands, or NULL if that is unknown. A
- * "?" can stand for a byte that is not ASCII. */
+/* Returns the --dir of the host's "chorad cluster" commands, or NULL if that is
+ * unknown. A path with a "?" counts as unknown, because doctor_set_details
+ * replaces unprintable bytes with that character. */
 static const char *host_root(struct diagnosis *d,
                              const struct doctor_member *member)
 {
@@ -42,7 +43,8 @@ const char *remedy_on_managed_host(struct diagnosis *d,
                         : NULL;
 }
 
-/* Runs "chorad cluster VERB ARGUMENT" on the member's host. */
+/* Returns a command that runs "chorad cluster VERB ARGUMENT" on the member's
+ * host, or NULL. */
 static const char *cluster_command(struct diagnosis *d,
                                    const struct doctor_member *member,
                                    const char *verb, const char *argument)
@@ -60,7 +62,8 @@ static const char *cluster_command(struct diagnosis *d,
                 : diagnosis_format(d, " --dir %s", remedy_word(d, root))));
 }
 
-/* The host is reached at its new address. */
+/* The command reaches the host at its advertised address, because the
+ * registered address is out of date. */
 const char *remedy_set_address(struct diagnosis *d)
 {
     struct doctor_member moved = *d->member;
@@ -75,7 +78,7 @@ const char *remedy_set_address(struct diagnosis *d)
     return cluster_command(d, &moved, "set-address", advertised);
 }
 
-/* Prefers the host of the doctor, which needs no ssh. */
+/* Prefers the host on which the doctor runs, because that needs no ssh. */
 const char *remedy_cluster_remove(struct diagnosis *d, member_set set,
                                   const char *name)
 {

@@ -1,6 +1,8 @@
-/* Implements the rules for the hosts of a managed cluster. A host is registered if the
- * cluster has a user for its identity, "member:NAME:ID". The ID is the member's when it
- * joins, but a rejoin or a restore changes that, so hosts are matched by name. */
+/* Implements the rules for the hosts of a managed cluster. A host is registered
+ * if the cluster has a user with the root role for its identity,
+ * "member:NAME:ID". ID is the member ID that the host got when it joined. A
+ * rejoin or a restore changes the member ID but not the identity, so an
+ * identity is matched to its member by NAME. */
 #include "internal.h"
 
 #include <inttypes.h>
@@ -59,7 +61,8 @@ static bool may_have_identity(struct diagnosis *d,
            strcmp(name.text, member->name.text) == 0;
 }
 
-/* Older releases do not report their identity, so any of that name counts. */
+/* A member of an older release does not report its identity, so any identity
+ * with the member's name counts. */
 static bool is_registered(struct diagnosis *d,
                           const struct doctor_member *member)
 {
@@ -192,8 +195,10 @@ void rule_removed_hosts(struct diagnosis *d)
     }
 }
 
-/* The hosts are registered last, because the first host would otherwise create root at the
- * same time. They do that as root, so they need no user of their own. */
+/* The command enables authentication before it has the hosts register. The
+ * founding host creates the user root when it registers, and would race with
+ * the command. Registering still works afterwards, because a host does it with
+ * a certificate for root. */
 static const char *enable_auth_command(struct diagnosis *d)
 {
     member_set rest = set_where(d, member_responds);

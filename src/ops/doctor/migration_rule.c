@@ -1,5 +1,6 @@
-/* Implements the rule that etcd's data must fit the quota after a migration. It places the
- * sampled records on pages as bbolt and LMDB do; docs/sizing.md has the measurements. */
+/* Implements the rule that etcd's data must fit the quota after a migration. It
+ * places the sampled records on pages as bbolt and LMDB do. The measurements
+ * are in docs/reference/benchmarks.md, "Space compared with etcd". */
 #include "internal.h"
 
 #include "chorad/quota_fit.h"
@@ -10,9 +11,9 @@
 #define MODEL_HEADER_BYTES 16.0
 /* The revision, and the other fields of a KeyValue. */
 #define MODEL_RECORD_BYTES 33.0
-/* No record takes more than twice as much space in chorad. */
+/* No record takes more than twice as much space in chorad as in etcd. */
 #define GROWTH_MAX 2.0
-/* The largest measured growth. */
+/* The growth that is assumed for old revisions: the largest one measured. */
 #define GROWTH_UNSAMPLED (4.0 / 3)
 
 static double whole_pages(double bytes)
@@ -39,7 +40,8 @@ static void add_to_bbolt(struct doctor_sample *sample, double record)
     sample->leaf_records++;
 }
 
-/* LMDB gives a record of more than half a page whole pages of its own. */
+/* LMDB stores the value of a record that exceeds half a page on overflow pages
+ * of its own. */
 static double bytes_in_lmdb(double record)
 {
     double node = record + 14;
@@ -61,7 +63,8 @@ static uint64_t whole_bytes(double bytes)
     return (uint64_t)fmin(fmax(bytes, 0), 0x1p60);
 }
 
-/* This uses the total size, because the data usually grows back into free pages. */
+/* Uses the database's total size and not the size in use, because the data
+ * usually grows back into the free pages. */
 static bool fits_after_growth(const struct doctor_member *member, double growth)
 {
     double size = member->facts[DOCTOR_DB_SIZE];

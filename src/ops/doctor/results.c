@@ -109,9 +109,9 @@ void diagnosis_skip(struct diagnosis *d, const char *reason)
 }
 
 /* Records why the check cannot run without `metric`, and returns false. A
- * member that exports chorad_packaged_service, whatever its value, is recent
- * enough to have all metrics. For such a member, a missing metric fails the
- * check instead of skipping it. */
+ * member that exports chorad_packaged_service, whatever its value, should have
+ * `metric` too, so the check fails instead of being skipped. For metrics that
+ * later releases added, the rules use diagnosis_knows_recent. */
 static bool lacks_metric(struct diagnosis *d, const char *metric)
 {
     const char *reason =

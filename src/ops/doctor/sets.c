@@ -119,8 +119,9 @@ bool member_lags(const struct diagnosis *d, const struct doctor_member *member)
 }
 
 /* A member that has not set --initial-advertise-peer-urls reports the default
- * URL, so that URL does not count as a mismatch. Only the member can compare a
- * host name with an address, because doctor may have another view of DNS. */
+ * URL, so that URL does not count as a mismatch. Whether a host name matches an
+ * address is left to the member (DOCTOR_URLS_MATCH), because the doctor may
+ * have another view of DNS. */
 bool member_is_misregistered(const struct doctor_member *member)
 {
     const char *advertised = member->advertised_peer_urls.text;

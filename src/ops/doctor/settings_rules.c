@@ -4,8 +4,8 @@
 #include <math.h>
 #include <stdlib.h>
 
-/* The flags that need the same value on every member. The table is only data,
- * so including it links no higher layer. */
+/* The flags that need the same value on every member. flags.def belongs to a
+ * higher layer, but has only data, so including it links none of that layer. */
 static const char *const shared_flags[] = {
 #define GROUP(title)
 #define FLAG(...)

@@ -40,11 +40,11 @@ static struct finding with_defrag(struct diagnosis *d, struct finding finding,
     return finding;
 }
 
-/* Returns whether there may be old revisions to compact. A compaction keeps the
- * latest put of each key, so a store that was never compacted has old revisions
- * only if it had more writes than it has keys. The revision and the put counter
- * can both undercount the writes: a transaction makes several puts in one
- * revision, and puts are counted only since startup. */
+/* Returns whether there may be old revisions to compact. A store that was never
+ * compacted has them only if it had more writes than it has keys. The writes
+ * are estimated as the larger of the revision and the put counter, because both
+ * can undercount: a transaction makes several puts in one revision, and puts
+ * are counted only since startup. */
 static bool has_history(const double *facts)
 {
     return facts[DOCTOR_COMPACTED] > 0
