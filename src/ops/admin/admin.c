@@ -27,7 +27,8 @@ int admin_connect(struct admin *admin, const char *endpoints,
 {
     struct admin_connection *next = arena_zalloc(&admin->arena, sizeof(*next));
     char *text = arena_dup(&admin->arena, endpoints, strlen(endpoints) + 1);
-    /* The client divides a call's timeout among its endpoints. */
+    /* With no_retry the client tries only one endpoint, but would still divide
+     * a call's timeout among all of them. */
     size_t max = admin->config.client->no_retry ? 1 : ENDPOINTS_MAX;
     size_t count = 0;
     char *rest;

@@ -9,8 +9,9 @@
 
 #include <inttypes.h>
 
-#define LOCK_LEASE_ID INT64_C(0x63686f7261640001) /* "chorad", 1 */
-/* The grant, a leadership transfer, a member list and the removal. */
+#define LOCK_LEASE_ID INT64_C(0x63686f7261640001) /* the bytes "chorad", 0, 1 */
+/* Up to its maximum, the lease's TTL covers the timeouts of this many calls:
+ * the grant, a leadership transfer, a member list and the removal. */
 #define LOCK_CALLS 4
 #define LOCK_TTL_MAX_S 60
 

@@ -58,7 +58,8 @@ static int probe_voter(struct removal_run *run, size_t at, struct errmsg *msg)
     if (err < 0)
         return err;
     status = (const void *)response;
-    /* etcd 3.4 lists the members without a leader, so that is checked too. */
+    /* etcd 3.4 serves MemberList even if it has no leader, so the status must
+     * name one. */
     if (status->header == NULL ||
         status->header->member_id != list->members[at]->id ||
         status->leader == 0)
@@ -93,7 +94,8 @@ static void probe_voters(struct removal_run *run)
             (void)err_set(&run->failure, 0, "%s: %s",
                           removal->list->members[i]->name, why.text);
     }
-    /* The health of a single follower that leaves decides nothing, and it is often down. */
+    /* If only one member leaves and it is a follower, it is not probed: its
+     * health does not affect the plan, and it may be down. */
     for (size_t i = 0; i < removal->list->n_members; i++)
         if (members[i].is_voter && members[i].is_leaving &&
             (leaving > 1 || members[i].is_leader))
@@ -166,8 +168,8 @@ static int execute_removal(const struct removal_run *run,
         err = removal_lock(run->admin, &locked_until_ns, msg);
     if (err == 0 && plan->hands_over)
         err = hand_over_leadership(run, plan->successor, msg);
-    /* This read also waits for a new leader's first commit. Before that, Raft drops
-     * membership changes. */
+    /* This linearizable read also waits for a new leader's first commit. Before
+     * that commit, Raft can drop a membership change. */
     if (err == 0)
         err = check_members_unchanged(run, msg);
     if (err == 0)

@@ -104,7 +104,8 @@ bool identity_adopt_history(struct identity *own, const struct identity *peer)
     bool takes_id =
         peer->history != 0 &&
         (own->history == 0 || peer->history_term > own->history_term);
-    /* A release that does not know a field drops it from its own identity. */
+    /* An older release drops `first` and `forced_history` when it rewrites its
+     * identity, so they are also taken from a peer with the same history id. */
     bool takes_cause = own->history == peer->history &&
                        ((peer->first && !own->first) ||
                         (peer->forced_history && !own->forced_history));

@@ -18,7 +18,8 @@ static int accept_joiner(const char *dir, struct line_conn *conn,
 {
     char *cert = mem_printf("%s/server.pem", dir);
     char *key = mem_printf("%s/server.key", dir);
-    /* This side verifies no certificate and never dials, so it needs no CAs. */
+    /* These TLS settings only accept connections, and verify no client
+     * certificate, so they need no CAs. */
     const struct tls_settings settings = {.cert_file = cert,
                                           .key_file = key,
                                           .skip_server_verify = true,
@@ -97,7 +98,7 @@ static int respond_to_joiner(const char *dir,
         sent = line_send(conn, &line, err < 0 ? NULL : msg);
         err = err < 0 ? err : sent;
     }
-    grant.settings = (struct managed_settings){0}; /* they were borrowed */
+    grant.settings = (struct managed_settings){0}; /* the caller owns them */
     managed_grant_close(&grant);
     buf_close(&line);
     return err;

@@ -7,7 +7,8 @@
 /* Level 1, the fastest regular level, takes little CPU time from the member
  * that is being backed up. */
 #define COMPRESSION_LEVEL 1
-/* The largest window that the zstd program uses without --ultra or --long. */
+/* The decompressor accepts windows of up to 8 MiB, the largest with which the
+ * zstd program compresses without --ultra or --long. */
 #define WINDOW_LOG_MAX 23
 #define BUFFER_BYTES ((size_t)128 << 10)
 

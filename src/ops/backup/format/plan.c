@@ -138,8 +138,8 @@ int backup_plan(const struct backup_history *history,
         return 0;
     if (range->gap != BACKUP_GAP_NONE)
         return backup_describe_gap(range, msg);
-    /* An idle cluster uploads nothing, so the last state in the backup is also
-     * the state at later times. */
+    /* An idle cluster uploads no segments, so the last state in the backup is
+     * taken as the state at later times too. */
     if (target.kind == BACKUP_TO_LATEST || target.kind == BACKUP_TO_TIME)
         return 0;
     return refuse_target("after the end", range->to, msg);

@@ -190,8 +190,8 @@ void backup_find_ranges(struct backup_history *h)
         apply_needs_base_markers(h);
     if (h->range_count == 1 && h->ranges[0].gap == BACKUP_GAP_EXPIRED)
         h->ranges[0].gap = BACKUP_GAP_MISSING;
-    /* A hole that a base follows, but no segment, is not a loss: the upload of
-     * the log has not reached that base yet. */
+    /* A gap before a base is not a loss if no segment follows the gap: the
+     * upload of the log has not reached that base yet. */
     for (size_t i = 0; i < h->range_count; i++)
         if (h->ranges[i].gap == BACKUP_GAP_MISSING &&
             h->ranges[i].after_gap.kind == BACKUP_BASE &&

@@ -1,6 +1,6 @@
 /* Chooses the source of the S3 credentials. The choice is made once per object
- * store, so a file that is missing for a moment never switches it to another
- * AWS identity. */
+ * store, so a file that is missing for a moment never switches an open store to
+ * another AWS identity. */
 #include "s3_config.h"
 
 #include <stdlib.h>

@@ -31,8 +31,9 @@ int s3_credentials_check(const struct s3_credentials *credentials,
     return 0;
 }
 
-/* "Security token" is the old name of the session token. Only temporary keys,
- * whose IDs start with ASIA, need a token. Other keys fail if one is sent. */
+/* Returns whether to look for the session token under its old name, "security
+ * token". Only temporary keys, whose IDs start with ASIA, need a token.
+ * Requests with other keys fail if they carry one. */
 static bool lacks_session_token(const struct s3_credentials *credentials)
 {
     return credentials->token == NULL && credentials->key_id != NULL &&

@@ -1,15 +1,15 @@
-/* Names the AWS settings that would change the identity or the endpoint in AWS's tools,
- * but not in chorad. They are neither refused nor applied, because either could stop a
- * backup that works without them. */
+/* Warns about the AWS settings that change the identity, the endpoint or the
+ * signature in AWS's tools, but not in chorad. Refusing or applying such a
+ * setting could stop a backup that works without it. */
 #include "s3_config.h"
 
 #include <stdlib.h>
 #include <strings.h>
 
-/* When a setting would make a difference. */
+/* The conditions under which an ignored setting would make a difference. */
 enum ignored_when {
     WHEN_ALWAYS = 1 << 0,
-    WHEN_NO_KEY_VARIABLES = 1 << 1, /* those override a profile's identity */
+    WHEN_NO_KEY_VARIABLES = 1 << 1, /* AWS_* keys override a profile */
     WHEN_NO_WEB_IDENTITY = 1 << 2,
     WHEN_AMAZON = 1 << 3, /* S3 or STS has no custom endpoint */
     WHEN_CUSTOM_PATH_STYLE = 1 << 4,
@@ -30,8 +30,8 @@ enum ignored_when {
 static const struct ignored_setting {
     const char *variable; /* or NULL */
     const char *key;      /* or NULL */
-    const char *value;    /* NULL: any; after "!": any other */
-    unsigned when;        /* all of these hold */
+    const char *value;    /* to warn about; NULL: any; "!x": any but x */
+    unsigned when;        /* WHEN_* flags that must all hold */
     const char *advice;
 } ignored_settings[] = {
     {"AWS_ROLE_ARN", "role_arn", NULL, WHEN_NO_WEB_IDENTITY, USE_WEB_IDENTITY},

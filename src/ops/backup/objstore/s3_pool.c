@@ -9,8 +9,8 @@
 
 /* This exceeds the number of stores that a replay opens. */
 #define IDLE_MAX 64
-/* After a connection may have been queued, this many requests bypass the pool.
- * By then, the server may have more workers available. */
+/* After the server may have queued a connection, this many requests close their
+ * connection instead of returning it to the pool. */
 #define UNPOOLED_REQUESTS 1000
 
 static _Atomic(CURLM *) idle_handles[IDLE_MAX];

@@ -234,7 +234,8 @@ int s3_perform(struct objstore *store, struct s3_request *request,
     if (err == 0)
         return 0;
     err = err == ERR_AGAIN ? ERR_IO : err;
-    /* Another identity or endpoint would not prevent a server error. */
+    /* Name the ignored AWS settings as a possible cause, except after a server
+     * error (5xx). */
     if (err == ERR_IO && response->status < 500 && msg != NULL) {
         struct errmsg cause = *msg;
 

@@ -94,8 +94,9 @@ static int renew_cached(struct objstore *store, const char *role_id,
     (void)pthread_mutex_lock(&cache.lock);
     cache.fetching = false;
     cache.attempted_ms = now_ms;
-    /* AWS accepts an instance's expired credentials while it cannot deliver new
-     * ones, so they stay in use until S3 reports them as expired. */
+    /* AWS accepts an instance's expired credentials while the metadata service
+     * cannot deliver new ones. They therefore stay in use until S3 reports them
+     * as expired. */
     if (err < 0 && err != ERR_CANCELED && cache.expiry_ms != 0 &&
         cache.expiry_ms < now_ms + 2 * RENEW_RETRY_MS &&
         store->s3->config.role.kind == S3_ROLE_INSTANCE)

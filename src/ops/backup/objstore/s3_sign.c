@@ -52,7 +52,8 @@ static struct hex_digest sha256_in_hex(struct bytes data)
     return digest_in_hex(digest);
 }
 
-/* Omits the scheme's default port, as a proxy in front of the server would. */
+/* Omits the scheme's default port. A proxy that removed it from the signed
+ * header would invalidate the signature. */
 static void add_host_header(struct s3_message *message, const char *host,
                             size_t len)
 {

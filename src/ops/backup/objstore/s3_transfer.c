@@ -8,11 +8,12 @@
 #include <stdlib.h>
 #include <time.h>
 
-/* A transfer times out after twice the stall timeout, plus the time that its
- * bytes so far would take at this rate (16 kB/s). */
+/* A transfer that never stalls still times out: after twice the stall timeout,
+ * plus the time that its bytes so far would take at this rate (16 kB/s). */
 #define MIN_BYTES_PER_MS 16
 #define BEST_EFFORT_MS 2000
-/* After this long without progress, the server may have queued the connection. */
+/* After this long without progress, the server may have queued the connection
+ * behind an idle one (see s3_pool.c). */
 #define QUEUED_MS 1000
 
 static size_t on_response_data(char *data, size_t size, size_t n, void *arg)
