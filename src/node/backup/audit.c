@@ -199,8 +199,8 @@ static int audit_chain(struct log_job *job, const struct backup_history *h,
     log.has_other_keys = manifest.keys != job->settings->keys;
     audit->needs_base =
         h->needs_base || loss.text[0] != '\0' || log.has_other_keys;
-    /* Store a marker, because the next leader could not detect all of these
-     * reasons for a base. */
+    /* Store a needs-base marker, because the next leader could not detect every
+     * one of these reasons itself. */
     err = audit->needs_base && !h->needs_base
               ? backup_mark_needs_base(job->objstore, &chain->base,
                                        job->shipped, false, msg)

@@ -19,7 +19,7 @@
 /* The store's file may grow at least this much during a base, if the disk has room. */
 #define GROWTH_MIN_BYTES ((uint64_t)1 << 30)
 
-/* Passes bytes on, and counts and hashes them. It is part of a `struct base_upload`. */
+/* Counts and hashes the bytes that it passes on to `next`. */
 struct digest_sink {
     struct byte_sink sink;
     struct byte_sink *next;

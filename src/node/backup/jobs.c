@@ -11,8 +11,8 @@
 #include <string.h>
 
 #define ERROR_LOG_INTERVAL_NS (10 * NS_PER_S)
-/* After it starts a segment of at least BUFFERS_KEPT_BYTES_MIN, the log job
- * keeps its buffers for this long. */
+/* If the latest segment had at least BUFFERS_KEPT_BYTES_MIN of entries, the log
+ * job's buffers are kept for this long after the start of its latest step. */
 #define BUFFERS_KEPT_NS (10 * NS_PER_S)
 #define BUFFERS_KEPT_BYTES_MIN ((size_t)64 << 10)
 
@@ -74,9 +74,10 @@ static void confirm_leadership(struct uploader *u,
     engine_barrier(u->engine, &u->confirmation);
 }
 
-/* A successor that is elected before the first segment arrives starts the log
- * at a higher index, which would leave a hole after this member's base. The
- * barrier proves that there is no such successor. */
+/* Called after a join that found no base. A successor that was elected before
+ * this member's first segment arrived may have started the log at a higher
+ * index, which would leave a hole after this member's base. The barrier proves
+ * that there is no such successor. */
 static void on_first_segment_confirmed(struct node_barrier *barrier)
 {
     struct uploader *u = container_of(barrier, struct uploader, confirmation);
@@ -88,8 +89,9 @@ static void on_first_segment_confirmed(struct node_barrier *barrier)
 
 /* ---- a clone ---- */
 
-/* The suspect segments may have come from a newer leader. If this member still
- * leads after it has seen them, no newer leader exists. */
+/* The segments that seem to be a clone's may have come from a newer leader of
+ * this cluster. The barrier began after they were listed, so its success rules
+ * that out. */
 static void on_leadership_confirmed(struct node_barrier *barrier)
 {
     struct uploader *u = container_of(barrier, struct uploader, confirmation);
@@ -108,9 +110,10 @@ static void on_leadership_confirmed(struct node_barrier *barrier)
     planner_retry_log_now(&u->planner);
 }
 
-/* Called once the conflict marker is stored. If this member has lost its leadership
- * meanwhile, the next leader stays in the history until the clone writes another
- * segment. The marker protects restores until then. */
+/* Starts a new history, once the conflict marker is stored. If this member has
+ * lost its leadership meanwhile, the next leader stays in the old history until
+ * the clone writes another segment. Until then, the marker keeps a restore from
+ * choosing that history by itself. */
 static void leave_history(struct uploader *u, uint64_t now_ns)
 {
     struct planner_view view = uploader_view(u, now_ns);

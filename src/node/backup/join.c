@@ -38,8 +38,8 @@ static int hash_wal_entries(const struct log_job *job,
 }
 
 /* A segment counts as equal if it is gone or damaged, or if its entries in the
- * WAL are. If the segment is damaged or has other recipients, a needs-base
- * marker is stored. */
+ * WAL are gone or damaged. If the segment is damaged or is encrypted for other
+ * recipients, a needs-base marker is stored. */
 static int compare_with_wal(struct log_job *job,
                             const struct backup_object *segment, bool *equal,
                             struct errmsg *msg)
@@ -88,9 +88,10 @@ static bool is_own_object(const struct log_job *job,
     return false;
 }
 
-/* Sets *other to a segment that contradicts the WAL, or to NULL. Besides the newest one,
- * `tip`, it compares the last two that overlap: a former leader may have written past a
- * clone's segment without listing it. */
+/* Sets *other to a segment that contradicts the WAL, or to NULL. It compares
+ * the newest segment, `tip`, and also the last two segments that overlap each
+ * other, because a former leader may have written past a clone's segment
+ * without noticing it. */
 static int find_conflict(struct log_job *job,
                          const struct backup_history *history,
                          const struct backup_object *tip,

@@ -43,7 +43,8 @@ static int find_expired(struct base_job *job, uint64_t cutoff_ms,
     return err;
 }
 
-/* Retention depends only on the bases, so the segments that stay need not be listed. */
+/* Lists the log only up to index `before`, because the bases alone determine
+ * what has expired. */
 static int prune_before(struct base_job *job, uint64_t cutoff_ms,
                         uint64_t before, struct errmsg *msg)
 {
@@ -112,7 +113,8 @@ int base_job_run(struct base_job *job, struct errmsg *msg)
     err = take_live_hash(job, msg);
     if (err == 0 && job->step == PLANNER_BASE_UPLOAD)
         err = base_job_upload_base(job, msg);
-    /* The store reports a wrong checksum itself, but not a damaged page. */
+    /* The store calls this hook itself for a wrong checksum, but not for every
+     * damaged page. */
     if (err == ERR_CORRUPT)
         job->domain->hooks->corrupt(job->domain->arg);
     if (err == 0)

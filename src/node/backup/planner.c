@@ -6,18 +6,18 @@
 /* A clone can join the history only while this cluster has shipped nothing since it was
  * copied. A pause of this many segment intervals is therefore followed by a check. */
 #define PAUSE_INTERVALS 5
-/* These cap the exponent of the retry backoff. Its unit is the segment
- * interval, but at most a minute. */
+/* The pause after a failed step doubles at most this many times. It begins at
+ * the segment interval, but at a minute at most. */
 #define LOG_BACKOFF_SHIFT_MAX 1
 #define BASE_BACKOFF_SHIFT_MAX 7
-/* A base is due once the log exceeds both of these limits, which keeps a replay
- * short. */
+/* A base is due once the log after the newest base exceeds both of these
+ * limits, which keeps a replay short. */
 #define LOG_BYTES_MIN ((uint64_t)64 << 20)
 #define LOG_BYTES_PER_DB_BYTE 2
 #define MAINTENANCES_PER_BASE_INTERVAL 6
 /* Audits are AUDIT_INTERVALS segment intervals apart, but at most
- * AUDIT_PAUSE_MAX_NS and at most a sixth of the base interval. A long log
- * extends the pause to 8 s for each page of 1,000 names. */
+ * AUDIT_PAUSE_MAX_NS and at most a sixth of the base interval. After a long
+ * listing, the pause is at least 8 s for each 1,000 objects. */
 #define AUDIT_INTERVALS 15
 #define AUDIT_PAUSE_MAX_NS (5 * NS_PER_MIN)
 #define AUDIT_PAUSE_PER_OBJECT_NS (8 * NS_PER_MS)
@@ -215,8 +215,8 @@ void planner_log_done(struct planner *p,
                             ? 0
                             : p->log_started_ns + p->segment_interval_ns;
     }
-    /* After it has lost its leadership, a member makes only one attempt to ship
-     * the remaining entries. */
+    /* A former leader continues only while its steps succeed and leave a
+     * backlog of entries up to `owed`. It does not retry a failed step. */
     if (!p->led && !only_audited &&
         (result->failed || !result->has_backlog ||
          p->progress.shipped >= p->owed))

@@ -6,7 +6,7 @@
 
 #include <openssl/sha.h>
 
-/* A segment ends with the entry that reaches this size. */
+/* A segment takes no further entries once its entries have this size. */
 #define SEGMENT_BYTES ((size_t)4 << 20)
 
 static void close_wal_cursor(struct log_job *job)
@@ -43,7 +43,8 @@ static int read_segment_entries(struct log_job *job,
     return entries->len > 0 ? 0 : err;
 }
 
-/* Gives the object the revision and time of the first mark at or after its end. */
+/* Appends the time marks that cover the object's entries to `out`. The object
+ * gets the revision and time of the first mark at or after its end. */
 static void take_object_marks(const struct log_job *job,
                               struct backup_object *object, struct buf *out)
 {
@@ -177,8 +178,9 @@ void log_job_free_buffers(struct log_job *job)
     buf_close(&job->encoded);
 }
 
-/* Checks before and after the upload. If two writers both find no other segment
- * before their uploads, at least one finds the other's afterwards. */
+/* A step with `checks` lists the log before and after its upload. If two
+ * writers both find no other segment before their uploads, at least one finds
+ * the other's afterwards. */
 static int check_and_ship(struct log_job *job, struct errmsg *msg)
 {
     bool checks =
@@ -189,8 +191,9 @@ static int check_and_ship(struct log_job *job, struct errmsg *msg)
         err = log_job_join(job, msg);
     else if (err == 0 && checks)
         err = log_job_check(job, msg);
-    /* A check cannot detect a successor's recipients once its segments are
-     * pruned, so a leader that may be stale also audits. */
+    /* A check cannot detect that a successor encrypts for other recipients once
+     * the successor's segments are pruned. A leader that may be stale therefore
+     * also audits, which reads the newest base's manifest. */
     if (err == 0 && (job->must_audit || log_job_is_stale(job)))
         err = log_job_audit(job, msg);
     if (err == 0)
@@ -206,7 +209,8 @@ int log_job_run(struct log_job *job, struct errmsg *msg)
 {
     int err = 0;
 
-    /* The result stays a failure, so that no base enters this history. */
+    /* job->result keeps `failed`, which start_log_job has set, so that the
+     * planner starts no base in a history that a clone writes to. */
     if (job->confirmed_from != 0)
         return log_job_mark_conflict(job, msg);
     if (job->step == PLANNER_LOG_AUDIT)

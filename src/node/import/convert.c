@@ -154,8 +154,10 @@ static int add_entry_bytes(void *arg, const struct raft_entry *entry,
     return 0;
 }
 
-/* After a compaction, the data usually grows back into the free pages of etcd's file. No
- * record takes more than twice as much space in the store. */
+/* Warns if the data may not fit the quota once it has grown back into the free
+ * pages of etcd's file, as it usually does after a compaction. The estimate is
+ * capped at twice that file's size, because LMDB's worst case is a record of
+ * about 2 kB that takes a whole page of 4 KiB. */
 static void warn_of_regrowth(struct quota_fit fit,
                              const struct snapshot_info *info,
                              uint64_t converted_bytes)

@@ -1,5 +1,5 @@
-/* Selects the database to import: etcd's own, or one that it received from a
- * leader. */
+/* Selects the database to import: etcd's own, or a snapshot that the member
+ * received from a leader. */
 #include "internal.h"
 
 #include "chorad/base/file_lock.h"

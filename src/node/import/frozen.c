@@ -1,8 +1,9 @@
 /* Hides etcd's database from backup jobs while etcd could still use it.
  *
- * etcd can reopen a quiet member's directory for months, and a job that copies
- * member/snap/db would save the same old data all that time. The file therefore becomes
- * db.frozen, and an operator who returns to etcd renames it back. */
+ * In a cluster with few writes, a return to etcd can stay possible for months.
+ * A job that copies member/snap/db would save the same old data all that time.
+ * The file is therefore renamed to db.frozen, and an operator who returns to
+ * etcd renames it back. */
 #include "internal.h"
 
 #include "chorad/base/file.h"

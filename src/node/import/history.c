@@ -73,8 +73,8 @@ static int read_snap_file(const char *dir, const struct snap_name *name,
     if (err == 0) {
         err = snap_file_read(bytes_of(file.data, file.len), &inside.index,
                              &inside.term, &v2);
-        /* A file that was renamed, or copied from another member, may belong to
-         * a different position in the log. */
+        /* The caller has chosen the file by its name, so the content must have
+         * the same index and term. */
         if (err == 0 &&
             (inside.index != name->index || inside.term != name->term))
             err = ERR_CORRUPT;

@@ -124,7 +124,9 @@ static int import_database(struct import *t, uint64_t quota_bytes,
     if (err == 0)
         err = import_convert(&t->db, t->tmp.text, &t->log, history, quota_bytes,
                              msg);
-    /* The note precedes the store, so that no startup takes the database for foreign. */
+    /* Write the note before the store is in place. A startup that finds the
+     * store without a note could refuse etcd's database as foreign
+     * (leftover.c). */
     if (err == 0 && t->own.exists)
         err =
             import_note_write(t->config->data_dir,
@@ -141,9 +143,11 @@ static int import_database(struct import *t, uint64_t quota_bytes,
     return err;
 }
 
-/* etcd has continued its database, and the store is about to replay the same entries. A
- * trial conversion shows whether they fit the quota. The store is kept, because nothing
- * proves that the file has all of its data, so a failed trial does not matter either. */
+/* etcd has run here again, so its database is ahead of the store, which is
+ * about to replay the same entries. A trial conversion shows whether the result
+ * fits the quota. The existing store is kept, because nothing proves that
+ * etcd's database has all of the store's data. Only a lack of quota or a locked
+ * database therefore fails the startup. */
 static int check_continued_database(struct import *t, struct errmsg *msg)
 {
     struct database db;

@@ -21,7 +21,9 @@
 
 #define STALE_NAMES_MAX 100
 
-/* etcd can run on a saved snapshot, which keeps its checksum until the file grows. */
+/* Returns whether the note describes this file. A checksum alone does not make
+ * a file foreign: etcd can run on a saved snapshot, which keeps its checksum
+ * until the file grows. */
 static bool is_noted_file(const struct leftover *db)
 {
     return db->note.exists &&
@@ -67,7 +69,8 @@ int leftover_read(const char *data_dir, struct leftover *db, struct errmsg *msg)
     return 0;
 }
 
-/* etcd only advances its database. */
+/* etcd never lowers its database's index, so a file that ends before the noted
+ * index is not the imported one. */
 bool leftover_is_foreign(const struct leftover *db)
 {
     return !db->is_empty &&
@@ -75,7 +78,9 @@ bool leftover_is_foreign(const struct leftover *db)
             (db->is_readable && db->info.index < db->note.index));
 }
 
-/* A startup that writes member/snap/README also notes any database that is there. */
+/* A startup that writes member/snap/README also writes a note for any database
+ * that is there. A database beside the README but without a note has therefore
+ * appeared since. */
 bool leftover_is_copied_back(const char *data_dir, const struct leftover *db,
                              uint64_t store_index)
 {
@@ -96,7 +101,7 @@ int leftover_refuse(const char *data_dir, struct errmsg *msg)
         data_dir);
 }
 
-/* Keeps the files of earlier renames. */
+/* Renames the database to db.stale, or to db.stale.N if that name is taken. */
 static int rename_to_stale(const char *data_dir, const char *name,
                            struct errmsg *msg)
 {
@@ -121,7 +126,8 @@ static int rename_to_stale(const char *data_dir, const char *name,
     return err;
 }
 
-/* etcd can rebuild its database from a complete WAL. The hidden one is then the older. */
+/* If etcd is started while its database is named db.frozen, it can build a new
+ * one from a complete WAL. db.frozen is then the older of the two. */
 static void retire_superseded(const char *data_dir)
 {
     struct errmsg msg = {""};
@@ -173,8 +179,10 @@ static int remove_empty_leftover(const char *data_dir,
     return file_remove_durably(path.text, msg);
 }
 
-/* A file that has changed since the note was written is left for the next startup. etcd
- * can also continue from a snapshot that it has received and not installed. */
+/* Returns whether etcd's database is to become db.stale. A file that has
+ * changed since the note was written is left for the next startup. The file
+ * also stays while there is a received snapshot at `wal_start`, because etcd
+ * can continue from that snapshot. */
 static bool is_due_for_rename(const char *data_dir, const struct leftover *db,
                               uint64_t wal_start)
 {

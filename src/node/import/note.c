@@ -1,6 +1,7 @@
-/* Records which etcd database belongs to an imported directory: in README.chorad for
- * operators, and in member/imported for the next startup. Earlier releases wrote only the
- * first, so both contain INDEX_PHRASE while the database has its name. */
+/* Records which etcd database belongs to an imported directory: in
+ * README.chorad for operators, and in member/imported (the note) for the next
+ * startup. Earlier releases wrote only README.chorad, so the index follows
+ * INDEX_PHRASE in both files, until the database is renamed to db.stale. */
 #include "internal.h"
 
 #include "chorad/base/file.h"

@@ -172,7 +172,7 @@ void route_lead(void *arg, struct peers_request *request,
     h = mem_zalloc(sizeof(*h));
     h->request = request;
     h->transfer.done = handed_over;
-    /* A suffix that is not a number gives 0, which is never a member's id. */
+    /* strtoull returns 0 if it finds no number, and no member has id 0. */
     h->transfer.to = strtoull(query->path + strlen("/chorad/lead/"), NULL, 10);
     engine_move_leader(api->engine, &h->transfer);
 }

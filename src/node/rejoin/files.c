@@ -137,8 +137,9 @@ static int clear_member_dir(const struct node_config *config, bool keep,
     if (err == 0 && !keep)
         err = file_remove_durably(data_path(config->data_dir, DATA_SNAP).text,
                                   msg);
-    /* NFS keeps an open file that is removed under a hidden name, and its directory then
-     * cannot be removed. The lock file is therefore moved out first. */
+    /* When an open file is removed, NFS keeps it under a hidden name, and its
+     * directory then cannot be removed. The lock file is therefore moved out
+     * first. */
     if (err == 0 && !keep && lock >= 0 &&
         rename(data_path(kv.text, "lock").text, moved.text) != 0)
         err = err_errno(msg, errno, "rename to %s", moved.text);

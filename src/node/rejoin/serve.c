@@ -88,9 +88,9 @@ static bool has_other_history(const struct members *members, char *const *urls,
         cluster_find_at(members->domain->cluster, urls);
     uint64_t differing;
 
-    /* If a removed `caller` has no history id, a recovery may have removed it,
-     * unless `first` rules that out. The first entry of its table is its
-     * own. */
+    /* A removed `caller` without a history id may have been removed by a
+     * recovery, unless `own->first` shows that there has been none. The first
+     * entry of the caller's table has the caller's own member id. */
     if (caller.n > 0 && caller.history == 0 && !own->first &&
         cluster_is_removed(members->domain->cluster, caller.entries[0].member))
         return true;

@@ -81,7 +81,8 @@ static int check_wal_reaches_store(const struct repair_target *target,
     struct wal_position applied = {0};
     int err = read_applied_entry(target->config, &applied, msg);
 
-    /* The mark is durable before the damaged store is replaced. */
+    /* If the store shows no applied entry, record in the identity that the WAL
+     * is unchecked. This must be durable before the store is replaced. */
     if (err == ERR_CORRUPT || (err == 0 && applied.index == 0)) {
         MARK_RARE("repair: the WAL cannot be checked");
         return members_mark_wal_unchecked(wal_dir, target->log.metadata.node_id,

@@ -11,8 +11,8 @@
 #include <time.h>
 
 #define BYTES_PER_S ((uint64_t)8 << 20)
-/* One transaction reads this many bytes. It is closed during the pause that
- * follows. */
+/* One read transaction covers about this many bytes. It ends before the pause
+ * that follows, so that it does not keep LMDB from reusing pages. */
 #define BATCH_BYTES ((uint64_t)256 << 10)
 #define SLEEP_MAX_NS (50 * NS_PER_MS)
 /* The first pass starts after at most this long, so that a member that restarts

@@ -1,9 +1,10 @@
-/* Adds to the cause of a failed startup how the member's data can be saved. */
+/* Appends advice on how to save the member's data to the error of a failed
+ * startup. */
 #include "internal.h"
 
 #include <string.h>
 
-/* If both do not fit, the cause is shortened. */
+/* Shortens the text in `msg` if the advice would not fit otherwise. */
 static void append_remedy(struct errmsg *msg, const char *advice)
 {
     int room = (int)(sizeof(msg->text) - strlen(advice) - sizeof(". "));
@@ -20,7 +21,8 @@ void boot_advise(struct boot *boot, int err, struct errmsg *msg)
         "If these files were copied from a running member, back up with "
         "`etcdctl snapshot save` or --backup-url instead";
     const struct startup_facts *facts = &boot->facts;
-    /* Such a store is of no use beside this WAL, but may be intact. */
+    /* A store that has opened and has applied entries may be intact, even if it
+     * cannot be used with this WAL. */
     bool store_opens = boot->startup->domain->auth != NULL && boot->applied > 0;
 
     if (err == ERR_IO && store_opens)

@@ -88,8 +88,9 @@ static uint64_t usable_id(const struct boot *boot, uint64_t cluster_id)
                                                  : REPORT_NO_ID;
 }
 
-/* etcd founds a cluster unless a peer knows the id that the settings give this
- * member. Operators use that to replace a cluster in place, with a new
+/* Returns whether this member founds a new cluster although another cluster
+ * lists its peer URL. etcd does so too: it looks up only the member id that the
+ * settings give. Operators use that to replace a cluster in place, with a new
  * --initial-cluster-token. */
 static bool founds_other_cluster(const struct boot *boot,
                                  const struct peer_report *response)
@@ -125,7 +126,8 @@ static struct peer_report ask_for_offer(const struct boot *boot,
                         usable_id(boot, response.cluster_id));
     if (founds_other_cluster(boot, &response))
         response.peers = PEERS_OTHER_CLUSTER;
-    /* An instruction is judged as on any other host. */
+    /* --force-new-cluster and a recovery are decided as on a member that cannot
+     * be resized. */
     if (config->resizable && startup_is(&boot->facts, INSTRUCTION_NONE))
         response.peers = report_classify_resized(
             &response, offer.status, config->peer_urls,

@@ -59,9 +59,9 @@ static int open_member_domain(struct domain *domain, const char *kv_dir,
                    cause.text);
 }
 
-/* Removes the identity of a store whose file is missing, or empty, which LMDB
- * takes for a new store. Until a startup writes it again, its absence shows
- * that the store was lost. */
+/* Removes the store's copy of the identity if the store's file is missing or
+ * empty; LMDB creates a new store in both cases. Until a startup writes the
+ * copy again, its absence shows that the store was lost. */
 static int forget_lost_store(struct boot *boot, const char *kv_dir,
                              struct errmsg *msg)
 {
@@ -171,7 +171,8 @@ bool boot_has_data(const struct boot *boot)
            !startup_is(&boot->facts, WAL_UNUSED);
 }
 
-/* The entries that name the founders have term 1, and the first leader has term 2. */
+/* The entries that name the founders have term 1. A leader's term is at least
+ * 2. */
 static bool names_only_founders(const struct wal_contents *log)
 {
     return log->snapshot.index == 0 && log->entry_count > 0 &&
@@ -385,8 +386,8 @@ int boot_inspect(struct boot *boot, struct errmsg *msg)
         err = inspect_restore(boot, false, msg);
     if (err == 0 && !startup_is(&boot->facts, WAL_FOREIGN))
         err = inspect_store(boot, kv_dir.text, msg);
-    /* A restore writes term 1, and the first leader has term 2. A store at term
-     * 1 may therefore be restored and not yet used. */
+    /* A restore writes term 1, and a leader's term is at least 2. A store at
+     * term 1 may therefore be restored and not yet used. */
     if (err == 0 && boot->applied_term == 1)
         err = inspect_restore(boot, marked, msg);
     if (err < 0 || startup_is(&boot->facts, WAL_FOREIGN))

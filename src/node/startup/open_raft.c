@@ -103,7 +103,8 @@ static int load_member(struct boot *boot, enum startup_action action,
                        &conf->learners.count);
     if (action == ACTION_REJOIN)
         err = rejoin_activate(startup->rejoin, id, msg);
-    /* The store is rebuilt from the WAL, but cannot show that the WAL is complete. */
+    /* A lost store is rebuilt from the WAL, so no store shows whether the WAL
+     * has lost its tail. */
     if (err == 0 && boot->new_store && startup_is(&boot->facts, WAL_SOUND))
         err = members_mark_wal_unchecked(startup->wal_dir, id, msg);
     if (err == 0)

@@ -52,7 +52,9 @@ enum startup_fact report_classify_running(unsigned status,
 {
     const struct cluster_member *listed = report_listed_as(list, self->id);
 
-    /* A peer that has not applied the removal cannot tell whether a rejoin asked for it. */
+    /* A peer that still lists this member has not applied the removal. It
+     * cannot know whether the removal allows a rejoin, so its response is
+     * ignored. */
     if (self->is_removed && !self->has_unused_wal)
         return listed != NULL
                    ? PEERS_SILENT

@@ -31,7 +31,8 @@ int boot_check_restored_size(const struct boot *boot, struct errmsg *msg)
     struct quota_fit fit = {.quota_bytes = domain->quota_bytes};
     int err;
 
-    /* A restore writes term 1, and the first startup fills in the store's identity. */
+    /* Check only at the first startup after a restore: the store then has term
+     * 1, and its copy of the identity has no entries yet. */
     if (boot->applied_term != 1 || boot->store_copy.n > 0 ||
         !startup_is(&boot->facts, STORE_SOUND))
         return 0;

@@ -1,9 +1,11 @@
-/* Handles etcd procedures that expect the database in member/snap.
+/* Handles etcd's operating procedures that expect the database in member/snap.
  *
- * A README there names their replacements. One procedure discards a member's data by moving
- * the directory away, which must not seem to work. A missing directory does not prove that:
- * a restore creates none, and some tools do not copy empty ones. A marker beside the store
- * therefore records that the directory has had the README in it. */
+ * A README there names the commands to use instead. One procedure discards a
+ * member's data by moving the directory away. That discards nothing in chorad,
+ * so the operator must be told. A missing directory does not prove such an
+ * attempt: a restore creates none, and some tools do not copy empty
+ * directories. A marker in the store's directory therefore records that
+ * member/snap has held the README. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -35,7 +37,8 @@ int boot_find_snap_dir(struct boot *boot, struct errmsg *msg)
     if (file_exists(data_path(data_dir, SNAP_MARKER).text))
         err = file_check_exists(dir, &exists, msg);
     boot->is_snap_removed = !exists;
-    /* It stays missing, so that a refusal is repeated at the next startup. */
+    /* A removed directory is not created here, so that boot_check_snap_dir
+     * refuses the next startup too. */
     return err < 0 || !exists ? err : file_make_dirs(dir, msg);
 }
 

@@ -121,9 +121,10 @@ static int clear_for_rejoin(struct boot *boot, struct errmsg *msg)
             msg);
     else
         err = rejoin_remove_unused(startup->config, boot->start, msg);
-    /* A member that a resize has added joins under the id that it was given. An
-     * earlier request stays, because the peers may know that id with a directory
-     * that was lost. */
+    /* A member that a resize has added joins under the id that it was given, so
+     * the rejoin.pending that was just written is removed. A rejoin that was
+     * pending before is kept, because the peers may know that id with a
+     * directory that was lost. */
     if (err == 0 && startup_is(&boot->facts, PEERS_ADDED) &&
         startup_is(&boot->facts, REJOIN_NONE))
         err = rejoin_remove_pending(startup->config, msg);
