@@ -343,7 +343,8 @@ static void inspect_files(uv_work_t *work)
         log_error("failed to reload certificates; the previous certificates "
                   "remain in use",
                   LOG_STR("error", msg.text));
-    /* tls_reload returns an error only once. */
+    /* tls_reload reports unusable files only once, so a later success does not
+     * show that they have been fixed. */
     s->are_broken = err < 0 || (s->are_broken && !can_load_files(s));
     metric_set(s->restart_fails, s->are_broken);
     if (changed)

@@ -75,7 +75,8 @@ static struct http2_config http2_alone(const struct client_ports_config *config,
 static void set_speech(struct client_ports *ports, enum traffic traffic,
                        struct http2_config *http2, struct http_service *http)
 {
-    static const uint8_t handshake[] = {22}; /* RFC 8446, 5.1 */
+    /* A TLS handshake record begins with this byte (RFC 8446, 5.1). */
+    static const uint8_t handshake[] = {22};
     struct speech *speech = &ports->speeches[traffic];
     bool calls_alone = traffic == TRAFFIC_RPC;
 

@@ -95,7 +95,8 @@ void client_server_open(struct client_server *server)
      * requests that are not gRPC. */
     server->routes = open_routes(server);
     server->rpc = open_rpc(server);
-    /* The console's page uses the gateway even if clients may not. */
+    /* The console's web page calls the gateway, so the console needs it even
+     * with --enable-grpc-gateway=false. */
     if (c->enable_grpc_gateway || has_console)
         server->gateway =
             gateway_open(server->rpc, settings_for_rpc(c).max_recv_bytes);

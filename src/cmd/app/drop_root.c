@@ -23,7 +23,8 @@
 /* The user and the group "chorad" of docker/Dockerfile. */
 #define IMAGE_ID 2379
 
-/* The entries that a member writes, see chorad/data_dir.h. */
+/* Patterns for the entries that a member writes in its data directory (see
+ * chorad/data_dir.h) and in its WAL directory. */
 #define DATA_ENTRIES                                                           \
     "@(" DATA_MEMBER "|" DATA_NAME_LOST "|" DATA_FIXTURES "|" DATA_README      \
     "|" DATA_REJOIN_PENDING ")?(.tmp)"
@@ -34,9 +35,9 @@ struct owner {
     gid_t gid;
 };
 
-/* Chooses the user to switch to. Data that belongs to an ordinary user keeps
- * its owner, who may still need it for a backup job or for the previous image.
- * If root owns the data or there is none, chooses IMAGE_ID and returns
+/* Chooses the user to switch to: the first owner other than root of member/ or
+ * of the data directory. That user may still need the data, for a backup job or
+ * for the previous image. Without such an owner, chooses IMAGE_ID and returns
  * false. */
 static bool find_owner(const char *data_dir, struct owner *owner)
 {

@@ -1,4 +1,5 @@
-/* Finds out whether a member runs on one of the hosts that a restore leaves behind. */
+/* Checks whether a member still runs on a former peer: a host that belonged to
+ * this host's cluster before a restore. */
 #include "chorad/former_peers.h"
 
 #include "chorad/base/address.h"
@@ -57,7 +58,8 @@ static int read_former_peers(const char *dir, struct config_member **members,
                                dir, name);
 }
 
-/* A connection to one of this host's addresses has that address at both ends. */
+/* Returns whether the connection has the same IP address at both ends, which
+ * shows that it leads to this host. */
 static bool leads_to_this_host(int fd)
 {
     struct sockaddr_storage ends[2] = {{0}};
@@ -74,8 +76,10 @@ static bool leads_to_this_host(int fd)
     return strcmp(texts[0], texts[1]) == 0;
 }
 
-/* Adds the peer to one of the lists, in the form that --join takes. A lost host's name or
- * address may now lead to this host's own member, which does not count. */
+/* Adds the peer to `running` if its port accepts a connection, and otherwise to
+ * `stopped`, in the form that --join takes. A peer that is this host's own
+ * member goes into neither list. That happens if this host has taken over a
+ * lost host's name or address. */
 static void probe_former_peer(const struct url *peer,
                               const struct managed_host *host,
                               struct buf *running, struct buf *stopped)

@@ -96,8 +96,10 @@ static bool runs_as_chorad_service(void)
     return runs;
 }
 
-/* Searches for the link that "systemctl enable" or a distribution creates. The
- * usual one comes first, because it needs no directory scan. */
+/* Returns 2 if this member's unit is masked, 1 if it is not enabled, and
+ * otherwise 0. A unit is enabled if "systemctl enable" or a distribution has
+ * created a link to it. The usual link is tried first, because that needs no
+ * directory scan. */
 static double read_service_disabled(void *is_service)
 {
     static const char *const patterns[] = {

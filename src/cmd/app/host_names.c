@@ -40,8 +40,9 @@ static bool has_url_host(const struct url_list *urls, const char *host)
     return false;
 }
 
-/* Returns how surely the name leads to this member's client port, or 0 if it
- * cannot be the host's address. A client URL alone may be a load balancer's. */
+/* Ranks the name as a candidate for the host's address. Higher is better, and 0
+ * means unusable. A name that only the advertised client URLs have ranks low,
+ * because it may be a load balancer's. */
 static int rank_address(const struct config *config, const char *name)
 {
     int rank =

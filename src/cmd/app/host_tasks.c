@@ -158,7 +158,8 @@ static void renew_certificates(struct host_tasks *managed)
     int err =
         managed_renew(managed->dir, &managed->host, &managed->names, &msg);
 
-    /* This finds a read-only directory before a certificate is due. */
+    /* A read-only directory is reported before a renewal needs to write to
+     * it. */
     if (err == 0 && access(managed->dir, W_OK) != 0)
         err = err_errno(&msg, errno, "cannot write to %s", managed->dir);
     metric_set(managed->renewal_failing, err < 0);
@@ -363,7 +364,9 @@ static void open_managed_metrics(struct host_tasks *managed)
     managed->restart_fails = host_metrics_restart_gauge("cluster-dir");
 }
 
-/* The exit status keeps systemd from restarting the member. */
+/* Exits if the check of the former peers has refused this member's restore
+ * (ERR_BUSY). The systemd unit does not restart the member after this exit
+ * status. */
 static void exit_if_refused(int err, const struct errmsg *msg)
 {
     if (err != ERR_BUSY)

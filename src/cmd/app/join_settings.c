@@ -22,9 +22,10 @@ static void collect_setting(struct managed_settings *out, const char *name,
         env_list_set(&out->omitted, name, "");
 }
 
-/* The bucket's endpoint and region are passed as flags, wherever they come from, so
- * that the new host never sends its credentials to another server. Of the AWS
- * variables, only the names are passed. */
+/* The bucket's endpoint and region are passed as flags, even if this member has
+ * them from a variable or an AWS profile. The new host could otherwise send its
+ * credentials to another server. Of the other AWS variables, only the names are
+ * passed. */
 static void collect_s3_settings(const struct config_backup *backup,
                                 struct managed_settings *out)
 {

@@ -180,8 +180,10 @@ static int open_ports(struct app *app, struct errmsg *msg)
         (struct listener_target){on_secure_peer, app->node}, msg);
     if (err == 0)
         err = client_ports_listen(app->clients.ports, app->listeners, msg);
-    /* The ports listen, but the loop accepts no connection yet. A restored member's check
-     * of its former peers relies on both. */
+    /* host_tasks_start checks a restored member's former peers. The peer port
+     * must already listen, so that two members that start together cannot both
+     * miss each other. No client is served before the check, because the loop
+     * is not running yet. */
     if (err == 0)
         err = host_tasks_start(app->managed, app->node, &app->loop,
                                app->listeners, msg);
@@ -293,8 +295,8 @@ int app_run(const struct config *config)
     app_start_timers(&app);
     CHECK(uv_run(&app.loop, UV_RUN_DEFAULT) == 0);
     /* The signal handles are closed last, so that SIGTERM cannot cut the
-     * shutdown short. After them, signals_begin makes it end the process
-     * immediately again. */
+     * shutdown short. signals_begin then restores the handlers that exit
+     * immediately. */
     signals_close(&app.signals);
     CHECK(uv_run(&app.loop, UV_RUN_DEFAULT) == 0);
     signals_begin();

@@ -87,8 +87,10 @@ static void export_backup(const struct config_backup *backup)
     buf_close(&keys);
 }
 
-/* A host that has joined gets the inviter's S3 endpoint as a flag, even if the inviter has
- * it from a variable or a profile. */
+/* Exports the S3 endpoint that the backup actually uses, for "chorad doctor" to
+ * compare. The members' flags can differ for the same endpoint: a joining host
+ * gets it as a flag, even if the inviting member has it from a variable or an
+ * AWS profile. */
 static void export_s3_endpoint_in_use(const struct config *c)
 {
     struct managed_settings settings = join_settings_collect(c);

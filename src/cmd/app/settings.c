@@ -1,5 +1,5 @@
-/* Converts the configuration into each module's own settings, so that no module
- * depends on flags. */
+/* Converts the configuration into the settings of the node, the services, the
+ * gRPC server, the HTTP routes and the console. */
 #include "settings.h"
 
 #include "chorad/base/units.h"

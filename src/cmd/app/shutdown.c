@@ -17,9 +17,9 @@
 #define EXIT_SIGNAL 128
 
 /* Shutdown transfers the leadership, closes the listeners and refuses new
- * calls. The loop keeps running until the calls in flight have their responses.
- * Then the shards and the node close, and the loop exits when it has no handles
- * left. */
+ * calls. The loop keeps running, so that the calls in flight can finish within
+ * a time limit. Then the shards and the node close, and the loop exits when it
+ * has no handles left. */
 
 static void on_node_closed(void *arg)
 {
@@ -77,7 +77,6 @@ static void stop_serving(struct node_transfer *transfer)
     services_stop(app->services);
     feed_stop(node_feed(app->node));
     app->stopping_shards.data = app;
-    /* Calls in flight need the loop to complete, so a worker waits for them. */
     CHECK(uv_queue_work(&app->loop, &app->stopping_shards, stop_shards,
                         on_shards_closed) == 0);
 }
@@ -85,11 +84,11 @@ static void stop_serving(struct node_transfer *transfer)
 static void begin_stop(struct app *app)
 {
     app->stopping = true;
-    /* A leader first transfers its leadership, so that the cluster need not
-     * wait for an election timeout. */
     app->stopping_ms = uv_now(&app->loop);
     if (!app->restarts)
         (void)app_notify("STOPPING=1");
+    /* A leader first transfers its leadership, so that the cluster need not
+     * wait for an election timeout. */
     app->handing_over.done = stop_serving;
     node_hand_over(app->node, &app->handing_over);
 }

@@ -83,8 +83,6 @@ static const char *lookup_reason(int code)
 int srv_lookup(const char *name, struct srv_targets *targets,
                struct errmsg *msg)
 {
-    /* The resolver state is local, because the global one is not
-     * thread-safe. */
     struct __res_state state = {0};
     unsigned char *response;
     int len;

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 /* Unless `quiet` is set, prints each problem immediately, because checking a
- * large store takes minutes. */
+ * large store can take a long time. */
 void check_found(struct check *c, const char *fmt, ...)
 {
     char text[600];

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The scan keeps all lease IDs, because leases are few. For each key, it keeps
- * only the state that the key's next record is checked against. */
+/* The scan keeps all lease IDs. For each key, it keeps only the state after the
+ * key's latest record. */
 struct scan {
     struct check *check;
     struct keys keys;

@@ -63,7 +63,6 @@ static void check_log_entries(struct check *c, const struct wal_contents *log)
                     "%s: entries have term %" PRIu64
                     ", but the member's current term is %" PRIu64,
                     c->place.wal_dir, term, log->hard_state.term);
-    /* The WAL must contain every entry up to its commit index. */
     if (log->hard_state.commit > c->last_entry)
         check_found(
             c, "%s: committed up to %" PRIu64 ", but the WAL ends at %" PRIu64,

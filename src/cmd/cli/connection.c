@@ -118,8 +118,9 @@ static void use_admin_files(struct tool_connection *connection, const char *dir,
     config->skip_verify = false;
 }
 
-/* Adds this host's credentials if the server at the default endpoint accepts them. The
- * endpoint never changes, so a cluster directory that was left behind redirects nothing. */
+/* Uses this host's admin certificate if a TLS connection to the default
+ * endpoint works with it. The address is not taken from the cluster directory,
+ * so a stale directory cannot redirect the command to another server. */
 static void try_admin_files(struct tool_connection *connection)
 {
     Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
@@ -167,7 +168,8 @@ static int use_member_in(struct tool_connection *connection, const char *root,
         keep_setting(connection, managed_url(host.address, host.port)), msg);
 }
 
-/* The options point to the default or into the environment, unless a flag was given. */
+/* Compares pointers: a value that did not come from a flag is NULL, the default
+ * string, or the string that getenv returns. */
 static bool is_from_flag(const char *value, const char *variable)
 {
     return value != NULL && value != tool_default_endpoints &&

@@ -400,8 +400,9 @@ int flags_skip(int argc, char *const argv[], int at)
     return at;
 }
 
-/* Reads etcdctl's ETCDCTL_DIAL_TIMEOUT for --dial-timeout, or the server's ETCD_BACKUP_URL
- * for --backup-url. */
+/* Reads the flag's environment variable. A connection flag uses etcdctl's, such
+ * as ETCDCTL_DIAL_TIMEOUT. A backup flag uses the server's, such as
+ * ETCD_BACKUP_URL. */
 static bool take_variable(const struct flag_info *info, struct options *options)
 {
     char *name = mem_printf(
@@ -441,9 +442,10 @@ bool flags_include_server(const struct command *command)
     return (command->flags & (F_INIT | F_JOIN)) != 0;
 }
 
-/* Takes the long flag that getopt has just found unknown, if the server has it. The
- * server's flags are not in getopt's table, where they would make abbreviations of the
- * command's own flags ambiguous. A missing value is NULL. */
+/* Takes the long flag that getopt has just found unknown, if the server has it.
+ * The server's flags are not in getopt's table, where they would make
+ * abbreviations of the command's own flags ambiguous. A missing value is
+ * recorded as "true" for a boolean flag, and otherwise as NULL. */
 static bool take_server_flag(char *argv[], struct options *options)
 {
     struct cluster_options *cluster = &options->cluster;
@@ -464,7 +466,8 @@ static bool take_server_flag(char *argv[], struct options *options)
         value = argv[optind++];
     cluster->server_flags[cluster->server_flag_count++] =
         (struct server_flag){name, value};
-    /* A command that also reads the backup finds its location in the usual place. */
+    /* A backup flag is also stored in options->backup, for a command that reads
+     * the backup itself. */
     for (size_t i = 0; i < tool_flag_count && value != NULL; i++)
         if (tool_flags[i].flag == F_BACKUP &&
             strcmp(tool_flags[i].name, name) == 0)

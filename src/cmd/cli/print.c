@@ -17,8 +17,8 @@ static void print_lines(const struct print_field *fields, size_t n)
         (void)printf("\"%s\" : %s\n", fields[i].label, fields[i].text);
 }
 
-/* The JSON is formatted by hand to match etcdutl's text and field order,
- * because scripts compare the text. */
+/* The JSON is formatted without a library, to match etcdutl's text and field
+ * order. */
 static void print_json(const struct print_field *fields, size_t n)
 {
     for (size_t i = 0; i < n; i++) {

@@ -82,8 +82,8 @@ static int check_rotation(struct config *config, struct errmsg *msg)
                  strcmp(output, "stderr") != 0 && strcmp(output, "stdout") != 0)
             files++;
     }
-    /* At most one output may be a file, because the JSON configures only one. A
-     * sole output must be a file or, as in etcd, the journal. */
+    /* At most one output may be a file, because the rotation settings apply to
+     * one file. A sole output must be a file or, as in etcd, the journal. */
     if (files > 1 || (files == 0 && config->log_outputs.n == 1 && !has_journal))
         return err_set(msg, ERR_INVALID,
                        "--log-outputs requires a single file path when "
@@ -354,8 +354,8 @@ static int check_backup(struct config *config, struct errmsg *msg)
 
 int config_check(struct config *config, struct errmsg *msg)
 {
-    /* The order decides which of several errors is reported. The checks taken
-     * from etcd's Config.Validate keep its order. */
+    /* The order decides which of several errors is reported. The errors that
+     * etcd's Config.Validate also reports keep its order. */
     if (check_logging(config, msg) < 0 || check_urls(config, msg) < 0 ||
         check_cluster(config, msg) < 0 || check_timing(config, msg) < 0)
         return ERR_INVALID;

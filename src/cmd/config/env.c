@@ -180,12 +180,12 @@ static int read_entry(const char *entry, const bool *by_flag,
                         "%s", ignored);
     } else if (flag != NULL && by_flag[flag_index(flag)]) {
         err = conflict(config, name, msg);
+    } else if (flag == NULL) {
         /* Container platforms set their own ETCD_* variables (ETCD_PORT,
          * ETCD_SERVICE_HOST), so an unknown one is only a warning. */
-    } else if (flag == NULL) {
         warn_unknown_variable(config, name, name + strlen(PREFIX));
-        /* As in etcd, an empty variable counts as unset. */
     } else if (value[0] != '\0') {
+        /* As in etcd, an empty variable counts as unset. */
         err = set_from(flag, name, value, config, msg);
     }
     free(name);
@@ -220,11 +220,13 @@ int env_read(char *const env[], struct config *config, struct errmsg *msg)
     return err;
 }
 
-/* Returns whether the value must not be trimmed. Blanks can be part of a
- * password. Trimming an existing path would start the member from another,
- * empty directory. Member and cluster IDs are derived from the cluster or
- * discovery token. objstore_open ignores ASCII blanks after the backup URL, but
- * Unicode blanks there are part of the backup's path. */
+/* Returns whether the value must not be trimmed. That applies to:
+ * - an existing path, or a name whose default data directory exists, because
+ *   the member would start from another, empty directory;
+ * - a password, which can contain blanks;
+ * - a backup URL that ends in a Unicode blank, which objstore_open treats as
+ *   part of the path;
+ * - the cluster or discovery token, from which the IDs are derived. */
 static bool is_exact(const char *entry, const char *value)
 {
     char *path = mem_printf(

@@ -12,7 +12,8 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 
-/* MANAGED_HOST, which every managed member's directory has. */
+/* The same name as MANAGED_HOST in chorad/managed.h. The cluster directory of
+ * every managed member has this file. */
 #define CLUSTER_DIR_MARK "host.json"
 
 static bool is_named(const struct flag *flag, const char *pattern)
@@ -25,8 +26,9 @@ bool env_depends_on_others(const struct flag *flag)
     return is_named(flag, "@(backup-!(url)|console-*|cluster-dir)");
 }
 
-/* A managed member that has lost its directory must not start as a plain one,
- * which could found a second cluster. It still has its join URLs. */
+/* Join URLs identify a managed member even if its cluster directory is lost.
+ * Such a member must not start as an unmanaged one, which could found a second
+ * cluster. */
 static bool is_managed(const struct config *config, const char *dir)
 {
     char *mark = mem_printf("%s/" CLUSTER_DIR_MARK, dir);

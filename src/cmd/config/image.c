@@ -18,8 +18,8 @@
     "authentication. On a new cluster, run \"chorad cluster enable-auth "      \
     "--user root\" in the container before you publish its port."
 
-/* Startup fails if one of these variables is set, because only the scripts of
- * Bitnami's etcd image implement them. */
+/* Startup fails if an environment entry matches one of these patterns, because
+ * only the scripts of Bitnami's etcd image implement those settings. */
 static const struct {
     const char *pattern;
     const char *advice;

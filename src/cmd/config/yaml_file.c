@@ -230,7 +230,7 @@ int config_read_yaml(struct config *config, const char *yaml, size_t len,
     arena_close(&tree.arena);
     if (err < 0)
         return err;
-    /* The default cluster would conflict with discovery. */
+    /* The default of --initial-cluster would conflict with discovery. */
     if ((config->discovery.srv[0] != '\0' ||
          config->discovery.endpoints.n > 0) &&
         strcmp(config->initial_cluster, DEFAULT_INITIAL_CLUSTER) == 0)

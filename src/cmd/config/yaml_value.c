@@ -108,7 +108,7 @@ static enum node_kind kind_wanted(const struct flag *flag)
     case FLAG_STRS:
         return KIND_LIST;
     case FLAG_USTRS:
-        /* etcd reads this one list as a string with commas. */
+        /* etcd reads host-whitelist as one string with commas. */
         return strcmp(flag->name, "host-whitelist") == 0 ? KIND_STRING
                                                          : KIND_LIST;
     default:

@@ -40,7 +40,6 @@ static void log_cleanup_trouble(const char *msg, const char *path, int err)
     log_warn(msg, LOG_STR("path", path), LOG_STR("error", err_text(err)));
 }
 
-/* A process that has the file open can still read it after the unlink. */
 static int remove_backup(const char *path)
 {
     if (unlink(path) != 0 && errno != ENOENT)
@@ -106,8 +105,8 @@ static int compress_to(int in, const char *path)
     fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_errno(NULL, errno, "%s", path);
-    (void)fchmod(fd, st.st_mode & 0777);
     /* The copy gets the original's mode and, if permitted, its owner. */
+    (void)fchmod(fd, st.st_mode & 0777);
     if (fchown(fd, st.st_uid, st.st_gid) != 0)
         errno = 0; /* the server's user remains the owner */
     err = write_gz(in, fd);

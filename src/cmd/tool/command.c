@@ -441,7 +441,8 @@ int tool_main(int argc, char *argv[])
     log_set_level(LOG_WARN);
     log_set_json(false);
     move_command_to_front(argc, argv);
-    /* Only etcdutl gets here without a command. */
+    /* The command can be missing only if the program was started under the name
+     * etcdutl; see tool_knows. */
     if (argc == 2 && strcmp(argv[1], "--version") == 0)
         return version_run(NULL);
     if (argc == 1 || strcmp(argv[1], "--help") == 0 ||

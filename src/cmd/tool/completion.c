@@ -13,8 +13,9 @@
 static const struct shell {
     const char *name;
     const char *head;
-    /* print_case prints a case as: open, the start of the pattern, optionally
-     * any and the end of the pattern, offer, the offered words, close. */
+    /* print_case prints, in this order: `open`, the start of the pattern,
+     * optionally `any` and the end of the pattern, `offer`, the offered words,
+     * and `close`. */
     const char *open, *any, *offer, *close;
     const char *tail;
 } shells[] = {

@@ -89,7 +89,8 @@ char *tool_suggest(const char *word)
     }
     for (size_t i = 0; (name = config_flag_name(i, &value)) != NULL; i++)
         spelling_consider(&flag, name, strlen(name));
-    /* A word without dashes must be very close to a flag: "put" is not --log-outputs. */
+    /* A word without dashes must be very close to a flag. Being part of its
+     * name, as "put" is of --log-outputs, is not enough. */
     if (start == word && flag.cost > SPELLING_ONE_ERROR)
         flag.name = NULL;
     /* In a tie, a word with dashes is taken for a flag, and one without for a
