@@ -179,7 +179,8 @@ static void report_replay(void *arg, const char *step, uint64_t done,
 struct replay_config location_replay_config(struct backup_location *location,
                                             const char *dir)
 {
-    /* Replayed entries would repeat the cluster's old warnings, such as alarms. */
+    /* Replayed entries would log the cluster's old warnings again, such as
+     * those about alarms. */
     log_set_level(LOG_ERROR);
     return (struct replay_config){
         .objects = location->store,

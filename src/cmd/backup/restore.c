@@ -40,8 +40,9 @@ static bool mark_reaches(struct backup_mark mark, struct backup_target target)
            (target.kind == BACKUP_TO_REVISION && target.value <= mark.revision);
 }
 
-/* Finds a target from before an earlier restore in the history that this restore has
- * replaced. The loop is bounded, in case the parents form a cycle. */
+/* If the chosen history cannot restore the target but its parent reaches it,
+ * switches to the parent, and repeats that. The loop is bounded, in case the
+ * parents form a cycle. */
 static void choose_earlier_history(struct backup_restore *r)
 {
     struct backup_location *location = &r->location;
@@ -64,8 +65,10 @@ static void choose_earlier_history(struct backup_restore *r)
     }
 }
 
-/* Prefers the host's own history, because another one may be a drill's. A history that
- * `cluster restore` has begun after it can be either that or the cluster's newer state. */
+/* Prefers the host's own history, because another one may come from a restore
+ * test. If `cluster restore` has replaced the own history (parent_index is
+ * INT64_MAX), the successor may be a test or the cluster's newer state, so the
+ * operator must choose. */
 static int choose_own_history(struct backup_restore *r, struct errmsg *msg)
 {
     const struct backup_catalog *catalog = &r->location.catalog;

@@ -65,7 +65,8 @@ static int replay_chain(struct verification *v,
     return err;
 }
 
-/* ERR_CORRUPT if the chain ends where an object was lost. */
+/* ERR_CORRUPT if the chain ends where an object was lost, or at any gap that no
+ * newer base follows. */
 static int check_chain_end(const struct backup_history *h,
                            const struct backup_chain *chain, struct errmsg *msg)
 {
@@ -73,8 +74,8 @@ static int check_chain_end(const struct backup_history *h,
 
     if (successor_of(h, chain) != NULL || range->gap == BACKUP_GAP_NONE)
         return 0;
-    /* A gap that the leader has recorded remains until retention removes it. It
-     * fails the verification only while no newer base exists. */
+    /* A gap that the leader has recorded remains until retention removes it, so
+     * it is only a warning once a newer base exists. */
     if (range->gap == BACKUP_GAP_MISSING ||
         range == &h->ranges[h->range_count - 1])
         return backup_describe_gap(range, msg);

@@ -65,7 +65,8 @@ int certs_copy_ca(const char *dir, const struct tls_pair *ca,
     return err;
 }
 
-/* Asks the managed member whose cluster directory is `dir`. */
+/* Asks this host's member whether `user` has the root role. `dir` is the
+ * cluster directory. */
 static int ask_has_root_role(const char *dir, const char *user, bool *out,
                              struct errmsg *msg)
 {
@@ -133,8 +134,9 @@ int certs_client_run(const struct options *options)
     int64_t lifetime_s = 0;
     int err = certs_lifetime(options, &lifetime_s, &msg);
     struct tls_validity period = pki_period(lifetime_s);
-    /* A certificate needs a subject. Without a common name, the organization
-     * records whose it is. */
+    /* A --gateway certificate has no common name, so that it identifies no
+     * user. It still needs a subject, so the user's name becomes its
+     * organization. */
     const struct tls_request request = {
         .organization = options->gateway ? user : NULL,
         .common_name = options->gateway ? NULL : user,

@@ -38,7 +38,8 @@ static const char *replacement_in(const char *name,
         return NULL;
     if (listens_on_loopback(change->to))
         return address;
-    /* The listeners that require no certificate stay on a loopback address. */
+    /* When the host leaves a loopback address, only the listeners that require
+     * a client certificate or a token are opened to the network. */
     if (listens_on_loopback(change->from))
         return strcmp(name, "ETCD_LISTEN_CLIENT_URLS") == 0 ||
                        strcmp(name, "ETCD_LISTEN_PEER_URLS") == 0 ||
@@ -82,8 +83,9 @@ static void append_edited(struct buf *out, const char *line,
     env_file_parse(bytes_of_string(line), &variables);
     to = variables.count > 0 ? replacement_in(variables.items[0].name, change)
                              : NULL;
-    /* After the settings were edited by hand, host.json has the new address, and
-     * only etcdctl's endpoint has the old one. */
+    /* If the operator has changed the address in the settings, the member has
+     * copied it to host.json at startup. Only etcdctl's endpoint then still has
+     * the old address. */
     endpoint = env_list_get(&variables, "ETCDCTL_ENDPOINTS");
     if (endpoint != NULL && strchr(endpoint, ',') == NULL &&
         url_parse(&url, endpoint, NULL) == 0)

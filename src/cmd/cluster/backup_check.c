@@ -16,7 +16,8 @@
 
 #define STORE_RETRY_MS 2000
 #define STORE_STALL_MS 8000
-/* A new cluster may not have uploaded anything yet. */
+/* How long a joining host waits for the backup to appear: a new cluster may not
+ * have uploaded anything yet. */
 #define FIRST_UPLOAD_NS (8 * NS_PER_S)
 #define LIST_PAUSE_NS (500 * NS_PER_MS)
 
@@ -36,7 +37,7 @@ static int open_member_store(const struct config_backup *backup,
     return objstore_open(out, backup->url, &options, msg);
 }
 
-/* The folder of a history has 16 hexadecimal digits. */
+/* A history's folder is named with 16 hexadecimal digits. */
 static bool note_history(void *found, const struct objstore_entry *entry)
 {
     *(bool *)found |=
@@ -65,7 +66,8 @@ static int await_history(struct objstore *store, const char *dir,
     return err;
 }
 
-/* Readers of the backup ignore the object's name. */
+/* The name is not that of a backup object, so readers of the backup ignore
+ * it. */
 static int write_test_object(struct objstore *store, const char *folder,
                              struct errmsg *msg)
 {
@@ -143,8 +145,9 @@ static int check_shared_location(struct objstore *store,
     return err < 0 ? explain_owner(err, dir, msg) : 0;
 }
 
-/* An interrupted init has no history yet: its member starts only after the settings
- * are saved, and then this check is not repeated. */
+/* A history in the location is another cluster's, even after an interrupted
+ * init: the member starts only once the settings are saved, and from then on
+ * init skips this check. */
 static int check_new_location(struct objstore *store, const char *dir,
                               bool is_restored, struct errmsg *msg)
 {

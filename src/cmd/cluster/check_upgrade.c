@@ -29,7 +29,7 @@ struct pod_probe {
     struct url url;
     bool responds;
     bool ready;
-    struct errmsg failure; /* unless it responds */
+    struct errmsg failure; /* set if `responds` is false */
 };
 
 struct upgrade {
@@ -122,7 +122,8 @@ static int await_safe_upgrade(struct upgrade *u, uint64_t deadline_ns,
                          "and the size does not fall");
         return 0;
     }
-    /* The surplus pods and the first outdated one stop together, before any removal. */
+    /* Kubernetes stops the surplus pods, and one more if the pod template has
+     * changed, before any member is removed from the cluster. */
     if (shrinks && u->size - u->restarts <= u->old_size / 2)
         return err_set(
             msg, ERR_BUSY,
@@ -151,7 +152,8 @@ int cluster_check_upgrade_run(const struct options *options)
     uint64_t size;
     int err;
 
-    /* Without the ConfigMap, Kubernetes passes a variable's name, which has no "=". */
+    /* Counts the installed members. If the ConfigMap does not exist yet,
+     * Kubernetes passes "$(MEMBERS)" unexpanded, which counts as none. */
     for (size_t i = 0; mark != NULL && args[4][i] != '\0'; i++)
         u.old_size += args[4][i] == '=';
     if (mark == NULL || !flags_parse_number(args[0], &size) || size == 0 ||

@@ -19,7 +19,8 @@ static int attempt_enable_auth(struct retry *retry, void *arg)
     err = admin_auth_status(retry->admin, &is_enabled, &retry->msg);
     if (err == 0 && is_enabled)
         return 0;
-    /* While authentication is off, anyone can have created root with another password. */
+    /* The password is reset, because any client can have created root with
+     * another one while authentication was off. */
     if (err == 0)
         err = admin_enable_auth(retry->admin, config->password, true,
                                 &retry->msg);

@@ -111,7 +111,8 @@ static int redeem_token(struct join *join, const struct buf *ca,
     return err;
 }
 
-/* The member works without its client and join ports, but not without its peer port. */
+/* `port` is one that the inviting member cannot reach, or 0. Only the peer port
+ * is essential, so the others cause a warning. */
 static int report_closed_port(const struct join *join, int port,
                               struct errmsg *msg)
 {
@@ -134,7 +135,7 @@ static int report_closed_port(const struct join *join, int port,
     return 0;
 }
 
-/* Every check comes before the CAs are stored and the learner is added. After a
+/* The checks come before the CAs are stored and the learner is added. After a
  * failure, the claim lets this host use the token again. */
 static int accept_grant(struct join *join, const struct buf *ca,
                         struct errmsg *msg)

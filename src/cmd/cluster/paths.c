@@ -50,7 +50,7 @@ int paths_check_text(const struct site *site, const char *name,
                        "%s needs a path without \"..\", double quotes and "
                        "backslashes, because the systemd unit names it",
                        name);
-    /* The unit has ProtectHome= and PrivateTmp=. */
+    /* The unit's ProtectHome= and PrivateTmp= hide these directories. */
     if (fnmatch("/@(home|root|run/user|tmp|var/tmp)?(/*)", path,
                 FNM_EXTMATCH) == 0)
         return err_set(msg, ERR_INVALID,
@@ -103,7 +103,8 @@ static int enter_directory(int parent, const char *name, bool takes_mount,
     int fd = openat(parent, name,
                     O_DIRECTORY | O_CLOEXEC | (is_trusted ? 0 : O_NOFOLLOW));
 
-    /* Linux before 5.8 lacks the attribute, which also finds bind mounts. */
+    /* STATX_ATTR_MOUNT_ROOT also finds bind mounts, but needs Linux 5.8. The
+     * comparison of the devices is the fallback. */
     *may_take =
         is_new ||
         (takes_mount &&
@@ -158,12 +159,13 @@ void paths_format_drop_in(const struct config *config, struct buf *out)
     const char *backup = paths_backup_dir(config);
     struct env_list dirs = {0};
 
-    /* The unit must not name the backup directory: systemd would wait for a share that
-     * hangs, and fail with one that is stale. With "strict", it accesses every mount.
-     * A share that is mounted later appears in the sandbox, and is writable. */
+    /* The unit must not name the backup directory: systemd would wait for a
+     * share that hangs, and fail with one that is stale. ProtectSystem=strict
+     * has the same problem, because it remounts every mount read-only. With
+     * "full", the share is writable, even if it is mounted later. */
     if (backup != NULL)
         buf_printf(out, "[Service]\nProtectSystem=full\n");
-    /* These stay read-only with "full". */
+    /* ProtectSystem=full still makes /etc and /usr read-only. */
     if (backup != NULL && fnmatch("/@(etc|usr)/*", backup, FNM_EXTMATCH) == 0)
         put_unit_path(out, "ReadWritePaths=\"-", backup);
     paths_list(config, &dirs);

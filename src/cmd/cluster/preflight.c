@@ -43,7 +43,8 @@ static int become_service(const struct preflight *p, struct errmsg *msg)
         (void)setenv("PATH", "/usr/local/bin:/usr/bin:/bin", 1);
         (void)setenv("HOME", user->pw_dir, 1);
     }
-    /* Without the service, too, the member may be started from another shell. */
+    /* Hides this shell's AWS_* variables even without the service, because the
+     * member may be started from another shell. */
     for (char **entry = environ; *entry != NULL; entry++)
         if (strncmp(*entry, "AWS_", 4) == 0)
             *entry = mem_strdup("_=");
@@ -214,7 +215,8 @@ static int run_preflight(const struct preflight *p,
     (void)fflush(stdout);
     child = fork();
     if (child == 0) {
-        /* A child that hangs must not keep the next command waiting. */
+        /* A child that hangs must not hold the lock that the next command
+         * needs. */
         (void)close(p->site->lock_fd);
         err = check(p, msg);
         _exit(err < 0 && write(ends[1], msg, sizeof(*msg)) != 0);

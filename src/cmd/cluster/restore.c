@@ -21,7 +21,8 @@ static int require_stopped(const struct host_restore *r, struct errmsg *msg)
                    r->new->host.name);
 }
 
-/* --timeout starts here, because a large source can take longer to read. */
+/* --timeout starts again here, because reading a large source can take longer
+ * than that. */
 static int stop_old_member(struct host_restore *r, int64_t timeout_s,
                            struct errmsg *msg)
 {
@@ -35,8 +36,9 @@ static int stop_old_member(struct host_restore *r, int64_t timeout_s,
     return err < 0 ? err : require_stopped(r, msg);
 }
 
-/* Removes the certificates that name the old identity, so that new_host_save issues new
- * ones. The member then has a setup to finish. Calls site_enter. */
+/* Removes the peer and admin certificates, which authenticate as the old
+ * identity, so that new_host_save issues new ones. Creates `pending`, so that
+ * the member finishes its setup. Calls site_enter. */
 static int drop_old_identity(const struct site *site, struct errmsg *msg)
 {
     int err = site_enter(site, msg);
@@ -100,7 +102,8 @@ static int replace_with_restored(struct host_restore *r, int64_t timeout_s,
 
     if (err < 0)
         return err;
-    /* A cluster of one member has accepted writes until now. */
+    /* The revision is read again, because the only member of a cluster accepts
+     * writes until it stops. */
     if (was_running)
         restore_read_old(r);
     restore_report_dropped(r);
@@ -201,7 +204,8 @@ static int join_restored_host(struct host_restore *r, struct join *join,
         err = site_enter(site, msg);
     if (err == 0)
         err = restore_move_aside(r, msg);
-    /* The check is for restored data, and that has now been moved aside. */
+    /* restore_move_aside has requested the startup check of the former peers.
+     * That check is only for restored data, and a joining host has none. */
     if (err == 0)
         err = file_remove_durably(data_path(site->dir, FORMER_PEERS_CHECK).text,
                                   msg);
@@ -218,7 +222,8 @@ static int join_restored_host(struct host_restore *r, struct join *join,
 
 /* ---- the command ---- */
 
-/* `given_url` is --backup-url or its variable, which may be left from other work. */
+/* `given_url` is --backup-url or its variable. It is never the source, because
+ * the shell may have the variable set for another cluster. */
 static int choose_source(const struct host_restore *r, const char *given_url,
                          const char **source, struct errmsg *msg)
 {

@@ -123,7 +123,8 @@ static int choose_revision_and_parent(struct host_restore *r,
         edits->parent = r->old_history;
     if (location_is_given(&r->options))
         raised = read_own_location(r, edits);
-    /* A single member uploads until it stops. Those entries are replaced too. */
+    /* The only member of a cluster uploads entries until it is stopped, which
+     * happens later. INT64_MAX marks those entries as replaced too. */
     if (r->replaces_cluster && edits->parent != 0)
         edits->parent_index = INT64_MAX;
     if (r->options.backup.bump_revision != NULL)
@@ -179,7 +180,8 @@ static int edit_restored(void *arg, struct store *store,
     struct host_restore *r = arg;
     int err = choose_revision_and_parent(r, store, edits, msg);
 
-    /* No other restore has this origin, even if it is of the same point. */
+    /* The origin (see identity.h) is random, so that members refuse each other
+     * even if they were restored to the same point. */
     edits->origin = random_u64() | UINT64_C(1) << 63;
     edits->clear_alarms = true;
     if (err == 0)

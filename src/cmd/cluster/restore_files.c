@@ -33,7 +33,8 @@ struct data_path restore_new_path(int fd)
     return data_path(dir, BUILT);
 }
 
-/* A directory comes after its contents, so that its new owner cannot exchange them. */
+/* Each directory changes its owner after its contents, so that the new owner
+ * cannot replace them with links meanwhile. */
 static int give_to_member(const struct site *site, int fd, struct errmsg *msg)
 {
     struct data_path path = restore_new_path(fd);

@@ -12,7 +12,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-/* An earlier restore has raised the revision by at least this. */
+/* By default, a restore raises the revision by at least this much. So large a
+ * difference is not taken as a number of writes. */
 #define RAISED_BY 1000000000
 
 /* ---- calls ---- */
@@ -55,7 +56,8 @@ static uint64_t ask_member_revision(struct admin *admin)
 
 /* ---- the old member ---- */
 
-/* A member that waits to rejoin may have no store, and so no lock. */
+/* The client port is probed too, because a member that waits to rejoin may have
+ * no store, and so holds no lock. */
 bool restore_member_is_running(const struct host_restore *r)
 {
     const struct managed_host *host = &r->new->host;

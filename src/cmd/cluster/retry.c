@@ -79,7 +79,8 @@ int retry_run(struct retry *retry, const struct options *options,
     /* The first process of a container ignores SIGTERM by default. */
     (void)signal(SIGTERM, exit_by_signal);
     err = tool_connection_init(&retry->connection, options, &retry->msg);
-    /* Each attempt decides its change again from the current state. */
+    /* The client must not repeat a request, because each attempt chooses its
+     * change from the current state. */
     retry->connection.config.no_retry = true;
     if (err == 0)
         err = client_load_library(&retry->msg);

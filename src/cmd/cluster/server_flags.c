@@ -82,7 +82,8 @@ int server_flags_read(const struct options *options, struct env_list *out,
                       "revisions as --auto-compaction-retention");
     if (err < 0)
         return err;
-    /* Each of these two is valid only with the other, which join may yet copy. */
+    /* The heartbeat interval and the election timeout are checked against each
+     * other, and join may yet copy one of them. So they are left out here. */
     for (size_t i = 0; i < out->count; i++)
         if (fnmatch("@(heartbeat-interval|election-timeout)",
                     out->items[i].name, FNM_EXTMATCH) != 0)

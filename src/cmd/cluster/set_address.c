@@ -34,7 +34,8 @@ struct move {
 
 enum locality { NOT_LOCAL, ONLY_LOOPBACK, ON_INTERFACE };
 
-/* bind() also accepts a broadcast address, but connect() does not. Nothing is sent. */
+/* An address is local if a UDP socket can bind to it. connect() then rules out
+ * a broadcast address, which bind() accepts. Nothing is sent. */
 static enum locality locality_of(const char *address)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM};
@@ -152,8 +153,9 @@ static int move_own_files(struct move *move, struct errmsg *msg)
 
 /* ---- the membership ---- */
 
-/* ERR_MEMBER_NOT_FOUND: this host was removed. Another host may have its name now, so
- * the identity must still be registered. */
+/* ERR_MEMBER_NOT_FOUND: this host was removed. Another host may since have
+ * joined under its name, so the function also checks that this host's identity
+ * is still a user. */
 static int find_moved_member(struct move *move, struct admin *admin,
                              const Etcdserverpb__Member **out,
                              struct errmsg *msg)
@@ -216,7 +218,9 @@ static int register_move_at(struct move *move, const char *endpoint,
     return err;
 }
 
-/* Tries each endpoint at least once. ERR_AGAIN: none has a quorum. */
+/* Tries the endpoints in turn until one accepts or definitely refuses the
+ * update. ERR_AGAIN: none did, in at least one round and until `wait_ns`
+ * passed. */
 static int register_move(struct move *move, uint64_t wait_ns,
                          struct errmsg *msg)
 {
@@ -236,8 +240,10 @@ static int register_move(struct move *move, uint64_t wait_ns,
     return ERR_AGAIN;
 }
 
-/* systemctl waits for a quorum, which an unregistered member may not get. So it is given
- * only the time to submit the restart, and the registration does the waiting. */
+/* systemctl waits until the member is ready, which needs a quorum. A member
+ * whose new peer URL is not registered may not get one. In that case, systemctl
+ * gets only the time to submit the restart, and register_move does the
+ * waiting. */
 static int restart_moved(struct move *move, bool is_registered,
                          struct errmsg *msg)
 {

@@ -169,8 +169,9 @@ int settings_check_same(const struct site *site, const struct new_host *new,
     return err;
 }
 
-/* Appends the lines that the file has, in a form that both systemd and sh read:
- * the one ignores "export", and the other rejects ";" and keeps a CR. */
+/* Appends the file's existing lines, in a form that both systemd and sh read.
+ * systemd ignores a line with "export". sh rejects a comment that starts with
+ * ";", and keeps a CR in a value. */
 static void put_present_lines(const char *text,
                               const struct env_list *variables, struct buf *out)
 {
@@ -213,7 +214,8 @@ static int write_settings(const struct site *site, const struct new_host *new,
     /* A URL with "@" can hold a password. */
     is_secret = is_secret || variables.count > 0 ||
                 memchr(text.data, '@', text.len) != NULL;
-    /* A file that an interrupted command has left would keep its mode. */
+    /* file_write_atomic would reuse a temporary file that an interrupted
+     * command has left, and keep its mode. */
     (void)unlink(temporary);
     if (err == 0 || err == ERR_NOTFOUND)
         err = file_write_atomic(site->settings, text.data, text.len,

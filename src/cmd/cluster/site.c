@@ -50,7 +50,8 @@ static int use_own_paths(struct site *site, const char *dir, struct errmsg *msg)
     return 0;
 }
 
-/* The flag, or else the member's saved settings, replace *path. */
+/* Replaces *path with the flag's value, or else with the member's saved
+ * setting, if that is an absolute path. */
 static void find_site_path(const struct site *site,
                            const struct cluster_options *flags,
                            const char *flag, char **path)

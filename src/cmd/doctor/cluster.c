@@ -1,5 +1,6 @@
 /* Collects the facts of "chorad doctor" from a running cluster. No request
- * changes data. Only the login and AuthStatus need a quorum. */
+ * changes data. Only the login, AuthStatus and the requests for users need a
+ * quorum. */
 #include "probe.h"
 
 #include <math.h>

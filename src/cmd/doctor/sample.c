@@ -9,7 +9,8 @@
 
 #define SAMPLE_KEYS 256
 #define SAMPLE_PAGES_MAX 1024
-/* etcd reads the values of a page too, so its length depends on their average size. */
+/* Before 3.7, etcd reads the values even for a keys_only request, so the number
+ * of keys in a page depends on their average size. */
 #define SAMPLE_PAGE_BYTES 16e6
 #define SAMPLE_PAGE_KEYS_MAX 10000
 
@@ -119,7 +120,8 @@ static int sample_all_pages(struct sampler *s)
     return 0;
 }
 
-/* Without its metrics, only an older version identifies etcd. */
+/* If the member's metrics could not be read, it counts as etcd only if its
+ * version differs from the API version that chorad reports. */
 static bool runs_etcd(const struct probe *probe)
 {
     return probe->member->error.text[0] == '\0'

@@ -34,8 +34,10 @@ static int get_from_member(const struct tool_connection *connection,
     return err;
 }
 
-/* Supplies the lifetime for etcd and older releases, unless their metrics show that
- * another certificate of the chain expires earlier. */
+/* Takes the expiry and the lifetime from the certificate of the TLS handshake,
+ * because the metrics of etcd and of older releases lack the lifetime. Does
+ * nothing if the metrics show that another certificate of the chain expires
+ * earlier. */
 static void take_served_certificate(double *facts,
                                     const struct http_get_result *result,
                                     double now_s)

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* `snap_dir` is the one beside the original store, or NULL. */
+/* `snap_dir` is the member/snap of the original store, or NULL. */
 static int hash_opened_store(struct store *store, const char *snap_dir,
                              int64_t rev, struct mvcc_hash *out,
                              struct errmsg *msg)

@@ -28,7 +28,8 @@ static int no_database_in(const char *dir, struct errmsg *msg)
 {
     struct data_path etcd = data_path(dir, DATA_ETCD_DB);
 
-    /* After an import, etcd's file is out of date. */
+    /* etcd's database is suggested only if chorad has not imported it, because
+     * it is out of date afterwards. */
     if (file_exists(etcd.text) &&
         !names_directory(data_path(dir, DATA_STORE).text) &&
         !file_exists(data_path(dir, DATA_README).text))
@@ -67,8 +68,9 @@ static int find_database_file(struct database *db, const char *path,
     return no_database_in(path, msg);
 }
 
-/* The lock is beside the file itself, but the WAL is beside kv/ even if that is a link to
- * another disk. */
+/* kv_dir, which has the lock, is found with links resolved. wal/ and snap/ are
+ * looked for next to kv/ as given, because kv/ may be a link to another
+ * disk. */
 static int find_database_dirs(struct database *db, struct errmsg *msg)
 {
     char *real = realpath(db->file, NULL);
@@ -111,7 +113,8 @@ int database_open(struct database *db, const char *path, struct errmsg *msg)
     err = find_database_file(db, path, msg);
     if (err == 0)
         err = find_database_dirs(db, msg);
-    /* The lock does not cover a copy that is kept beside the member's own file. */
+    /* The lock protects only data.mdb, so a copy under another name needs
+     * none. */
     if (err == 0 &&
         file_is_same(db->file, data_path(db->kv_dir, "data.mdb").text))
         err = store_lock_shared(db->kv_dir, &db->lock, msg);

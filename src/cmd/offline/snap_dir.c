@@ -1,4 +1,5 @@
-/* Relates the files in member/snap to the store beside it. */
+/* Compares the databases in member/snap with the member's store, and explains a
+ * missing member/snap/db. */
 #include "cmd/offline.h"
 
 #include "chorad/base/file.h"

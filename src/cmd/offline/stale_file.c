@@ -25,8 +25,9 @@ static bool cut_to_data_dir(char *path)
     return true;
 }
 
-/* After a return to etcd, the store is the older of the two. A store that is in use or
- * damaged counts as newer. */
+/* Compares the applied indexes, because the store is the older database if etcd
+ * has run on the directory again. A store that cannot be opened, because it is
+ * in use or damaged, counts as newer. */
 static bool is_store_newer(const char *data_dir, const struct bbolt_file *image)
 {
     struct data_path kv = data_path(data_dir, DATA_STORE);

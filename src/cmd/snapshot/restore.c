@@ -17,8 +17,9 @@ static int check_image(void *arg, struct errmsg *msg)
     bool is_empty = false;
     int err = bbolt_file_open(&r->image, o->args[0], msg);
 
-    /* The snapshot of a cluster without keys still has its members. Damage is reported
-     * later. */
+    /* The snapshot of a cluster without keys is not empty, because it has the
+     * members. An error is ignored here, because the later steps report
+     * damage. */
     if (err == 0)
         (void)snapshot_is_empty(&r->image.file, &is_empty, NULL);
     if (is_empty)

@@ -101,7 +101,7 @@ static int build_salvaged(void *arg, const char *dir,
             msg, ERR_INVALID,
             "%.440s. To restore the older data, pass data.mdb itself",
             msg->text);
-    /* Startup creates such a file in place of a lost one. */
+    /* A member that has lost its database creates an empty one at startup. */
     if (s->index == 0)
         return err_set(
             msg, ERR_NOTFOUND,
@@ -142,7 +142,8 @@ static void print_unapplied(const struct salvage *s)
 
 static void print_missing(const struct salvage *s)
 {
-    /* The WAL's errors end with advice for a member, which does not apply here. */
+    /* In the WAL's errors, a semicolon starts advice for a member's startup,
+     * which does not apply here. */
     int cause = (int)strcspn(s->wal_problem.text, ";");
 
     if (s->wal_end > s->index)

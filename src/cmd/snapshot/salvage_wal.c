@@ -18,7 +18,8 @@ static int salvage_entry(struct wal_salvage *w, const struct raft_entry *entry)
 {
     w->s->index = entry->index;
     w->s->term = entry->term;
-    /* The replay skips membership changes, so any may have added a voter. */
+    /* The replay skips membership changes, so each one is assumed to have added
+     * a voter. */
     w->s->has_other_voters |= entry->type != RAFT_ENTRY_NORMAL;
     return replay_apply(w->replay, entry, w->msg);
 }
@@ -63,7 +64,9 @@ static int salvage_readable(struct wal_salvage *w)
     return err;
 }
 
-/* The commit index is written late, but every entry of the only voter is committed. */
+/* Applies the entry if it is known to be committed. The WAL's commit index can
+ * lag, but if this member is the only voter, all of its entries are
+ * committed. */
 static int salvage_committed(void *arg, const struct raft_entry *entry,
                              struct errmsg *msg)
 {
@@ -136,7 +139,8 @@ int salvage_replay(struct salvage *s, const char *kv_dir, struct errmsg *msg)
 
     if (err == 0) {
         s->index = replay_status(w.replay).at.index;
-        /* Only an intact WAL shows which of the members this one is. */
+        /* This member's ID is known only from an intact WAL. Until then, any
+         * second member counts as another voter. */
         (void)cluster_members(replay_cluster(w.replay), &members);
         s->has_other_voters = members != 1;
         err = salvage_wal(&w);

@@ -108,9 +108,9 @@ static int replay_and_extract(const struct replay_config *config,
     struct replay *replay = NULL;
     int err;
 
-    /* If a base has exactly this revision, it is read alone. A revision as the
-     * target could replay an earlier base and its segments, for the same
-     * keys. */
+    /* If a base has exactly this revision, only that base is read. With the
+     * revision as its target, the replay could start at an earlier base, which
+     * gives the same keys more slowly. */
     if (chain != NULL)
         target = (struct backup_target){BACKUP_TO_INDEX, chain->base.first};
     extract->file = fopen(path, "w+e");

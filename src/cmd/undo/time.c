@@ -73,8 +73,8 @@ static int read_bounds(const struct backup_location *location,
 }
 
 /* Fails unless the bounds show which revision was current at the time. A member
- * records an entry's time when it applies it. After a restart it reapplies the
- * entries that were not yet uploaded, so they get a later time. */
+ * keeps the times of entries in memory until they are uploaded. A restart loses
+ * those times, so the entries get a later one. */
 static int check_bounds(const struct time_bounds *bounds,
                         const struct undo_time *query, struct errmsg *msg)
 {
