@@ -46,7 +46,8 @@ void attempts_free(struct attempts *attempts)
 }
 
 /* Returns the table key, "ADDRESS USER". It is unambiguous, because an address
- * contains no space and no user name exceeds AUTH_NAME_MAX. */
+ * contains no space. Cutting the name at AUTH_NAME_MAX affects no existing
+ * user. */
 static char *name_attempt(const char *address, struct bytes user)
 {
     int len = user.len < AUTH_NAME_MAX ? (int)user.len : AUTH_NAME_MAX;

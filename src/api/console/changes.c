@@ -197,7 +197,7 @@ static void reread_sides(const struct job *job, struct changes *changes)
     }
 }
 
-/* ---- the request ---------------------------------------------------------- */
+/* ---- the request --------------------------------------------------------- */
 
 static int begin_changes(struct job *job)
 {

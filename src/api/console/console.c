@@ -45,7 +45,7 @@ static const struct endpoint *find_endpoint(const char *path)
     return NULL;
 }
 
-/* ---- requests ------------------------------------------------------------- */
+/* ---- requests ------------------------------------------------------------ */
 
 static struct guard_refusal inspect_request(struct http_exchange *x,
                                             const struct console *console)

@@ -18,7 +18,7 @@
  * (proto/rpc_maintenance.proto). */
 #define RESPONSE_BLOB 3
 
-/* ---- tickets -------------------------------------------------------------- */
+/* ---- tickets ------------------------------------------------------------- */
 
 static void clear_ticket(struct ticket *ticket)
 {
@@ -122,7 +122,7 @@ static bool use_ticket(struct console *console, const char *text,
     return false;
 }
 
-/* ---- the snapshot --------------------------------------------------------- */
+/* ---- the snapshot -------------------------------------------------------- */
 
 /* A call of Maintenance.Snapshot, whose chunks form the downloaded file. */
 struct download {
@@ -238,7 +238,7 @@ static void new_snapshot(struct http_exchange *x, struct console *console,
     http_set_user(x, &download->responder);
 }
 
-/* ---- GET /console/v1/export ----------------------------------------------- */
+/* ---- GET /console/v1/export ---------------------------------------------- */
 
 static void new_export(struct http_exchange *x, struct console *console,
                        struct ticket *ticket)

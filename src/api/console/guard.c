@@ -9,7 +9,7 @@
 /* The maximum length of a DNS name. */
 #define HOST_MAX 253
 
-/* ---- the host ------------------------------------------------------------- */
+/* ---- the host ------------------------------------------------------------ */
 
 /* Removes the port and any brackets: "a:1" becomes "a", and "[::1]:1" becomes
  * "::1". Returns false if the host is malformed. */
@@ -92,7 +92,8 @@ static bool is_own_site(const struct guard_request *r, bool data)
 }
 
 /* Requiring JSON blocks cross-site forms, which cannot send this content type.
- * A cross-site script would need a CORS preflight. */
+ * A cross-site script would need a CORS preflight, which guard_check
+ * rejects. */
 static bool is_json(const char *type)
 {
     static const char json[] = "application/json";

@@ -13,11 +13,12 @@
 /* The time slice. It is short enough that a concurrent search does not
  * noticeably delay a key listing. */
 #define TURN_NS (5 * NS_PER_MS)
-/* The limits on all jobs, and on those of one owner (see owner_of). Without
- * auth, all clients behind one proxy are one owner. */
+/* The limits on all started jobs, and on the waiting jobs of one owner (see
+ * owner_of). Without auth, all clients behind one proxy are one owner. */
 #define JOBS_MAX 256
 #define JOBS_OF_ONE_MAX 64
-/* A request checks this often whether the member has caught up. */
+/* While the member catches up after startup, a waiting job checks its progress
+ * at this interval. */
 #define JOB_POLL_NS (50 * NS_PER_MS)
 
 bool job_is_due(const struct job *job)
@@ -227,7 +228,7 @@ static void forget_job(struct responder *responder)
     atomic_store(&job->gone, true);
 }
 
-/* The caller limits the size, with http_take_body for a request body. */
+/* The size is not checked here: http_take_body limits a request body. */
 void job_add_body(struct job *job, struct bytes part)
 {
     buf_append(&job->body, part.data, part.len);

@@ -9,13 +9,15 @@
 #include <string.h>
 
 #define VALUES_MAX 4096
-/* A token bucket limits the changes that a watch reports individually: a burst
- * of CREDIT_MAX, and CREDIT_PER_TICK for each 100 ms tick. */
+/* A token bucket limits the changes that a watch reports individually. A watch
+ * starts with CREDIT_MAX, and gains CREDIT_PER_TICK in each 100 ms tick while
+ * it has less. */
 #define CREDIT_MAX 50
 #define CREDIT_PER_TICK 5
 #define SUM_NS (500 * NS_PER_MS)
-/* After a summary of at most this many changes, the watch reports them
- * individually again. That is about half the rate that its credit allows. */
+/* After a summary of at most this many changes, the watch reports changes
+ * individually again. FEW changes per SUM_NS is about half the rate that the
+ * token bucket allows. */
 #define FEW (CREDIT_MAX / 4)
 #define ALIVE_NS (5 * NS_PER_S)
 #define IDENTIFY_NS NS_PER_S
@@ -24,7 +26,7 @@
 #define WRITE_NS (5 * NS_PER_MS)
 #define REVS_AT_ONCE 64
 
-/* ---- lines ---------------------------------------------------------------- */
+/* ---- lines --------------------------------------------------------------- */
 
 static struct json_object *begin_line(const char *type)
 {
@@ -103,7 +105,7 @@ void live_stream_end(struct live_stream *stream, int err)
     stream->over = true;
 }
 
-/* ---- changes -------------------------------------------------------------- */
+/* ---- changes ------------------------------------------------------------- */
 
 static bool is_watched(const struct live_watch *watch,
                        const struct mvcc_change *change)
@@ -112,8 +114,9 @@ static bool is_watched(const struct live_watch *watch,
            span_has(watch->span, change->key);
 }
 
-/* The key length and the output size are limited, because 16 watches may match
- * one key, which may be as long as a request. */
+/* A long key, or any change once the output has reached LINES_MAX, goes into
+ * the summary. This bounds the output: 16 watches may match one key, which may
+ * be as long as a request. */
 static bool is_sent_singly(const struct live_stream *stream,
                            const struct live_watch *watch, struct bytes key)
 {
@@ -225,7 +228,7 @@ void live_stream_write(struct live_stream *stream, struct mvcc_reader *reader)
         write_rev(stream, "alive", stream->next - 1);
 }
 
-/* ---- the request ---------------------------------------------------------- */
+/* ---- the request --------------------------------------------------------- */
 
 /* Copies the span, because the job is freed when the stream's response
  * begins. */

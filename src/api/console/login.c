@@ -83,8 +83,9 @@ static void on_login_end(void *user, int code, const char *text)
     struct buf json = {0};
 
     login->call = NULL;
-    /* Only INVALID_ARGUMENT counts as a failed attempt. Other errors do not
-     * reveal whether the password is correct. */
+    /* Only INVALID_ARGUMENT, the code for a wrong name or password, counts as a
+     * failed attempt. Other errors do not reveal whether the password is
+     * correct. */
     end_try(login, code == GRPC_OK                 ? ATTEMPT_DONE
                    : code == GRPC_INVALID_ARGUMENT ? ATTEMPT_FAILED
                                                    : ATTEMPT_LEFT);
@@ -106,7 +107,7 @@ static void on_login_closed(struct responder *responder)
     free_login(login);
 }
 
-/* ---- the request ---------------------------------------------------------- */
+/* ---- the request --------------------------------------------------------- */
 
 static struct bytes write_request(struct arena *arena, struct bytes name,
                                   struct bytes password)
@@ -120,9 +121,9 @@ static struct bytes write_request(struct arena *arena, struct bytes name,
     return bytes_of(out, size);
 }
 
-/* Returns the name under which attempts.c records the login: "" for every
- * unknown user. Otherwise a client could make up enough names to evict the
- * failures of real users from that table. */
+/* Returns the name under which attempts.c records the login. With auth enabled,
+ * all unknown users share the name "", so that a client cannot make up enough
+ * names to evict the failures of real users from the table. */
 static struct bytes known_name(const struct job *job, struct bytes name)
 {
     struct auth *auth = job->console->auth;

@@ -99,8 +99,8 @@ static int begin_admin_request(struct job *job, uint64_t to, const char *path)
     return 0;
 }
 
-/* This and member_lead_run are called a second time when the admin request has
- * completed or failed. */
+/* member_defrag_run and member_lead_run are called a second time when the admin
+ * request has completed or failed. */
 int member_defrag_run(struct job *job)
 {
     uint64_t id = job->state == NULL ? ask_id(job) : 0;

@@ -41,8 +41,8 @@ void figures_read(struct metric_total *totals)
     totals[FIGURE_BEHIND].sum =
         totals[FIGURE_COMMITTED].sum -
         metrics_total("etcd_server_proposals_applied_total", "").sum;
-    /* Read these two directly, because their metrics are updated only by a
-     * scrape. */
+    /* Read the memory and the CPU time directly, because their metrics are
+     * updated only by a scrape. */
     totals[FIGURE_MEMORY].sum = usage_memory().resident;
     totals[FIGURE_CPU].sum = usage_cpu_seconds();
 }

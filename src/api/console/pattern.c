@@ -44,7 +44,7 @@ struct pattern {
     size_t at;       /* the input offset at the previous item */
 };
 
-/* ---- time ----------------------------------------------------------------- */
+/* ---- time ---------------------------------------------------------------- */
 
 static bool is_late(struct pattern *pattern)
 {
@@ -55,7 +55,8 @@ static bool is_late(struct pattern *pattern)
     return now_ns > pattern->end_ns;
 }
 
-/* PCRE2 calls this before each item of the pattern. */
+/* PCRE2 calls this before each item of a glob or regular expression. The match
+ * is aborted once TIME_MAX_NS has passed. */
 static int begin_item(pcre2_callout_block *item, void *arg)
 {
     struct pattern *pattern = arg;
@@ -69,7 +70,7 @@ static int begin_item(pcre2_callout_block *item, void *arg)
     return is_late(pattern) ? PCRE2_ERROR_CALLOUT : 0;
 }
 
-/* ---- compiling ------------------------------------------------------------ */
+/* ---- compiling ----------------------------------------------------------- */
 
 static int report_why(struct errmsg *msg, int code)
 {

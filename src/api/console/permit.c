@@ -73,7 +73,7 @@ static void inspect_roles(struct job *job)
     job_resume(job);
 }
 
-/* ---- the request ---------------------------------------------------------- */
+/* ---- the request --------------------------------------------------------- */
 
 static struct span ask_span(struct job *job)
 {

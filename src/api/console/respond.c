@@ -72,9 +72,9 @@ void respond_error(struct http_exchange *x, unsigned status, int grpc_code,
     respond_object(x, status, error_object(grpc_code, text));
 }
 
-/* This response is not authenticated, because clients cannot log in while the
- * node is not running. It therefore reports a repair's progress only as a
- * percentage; byte counts would disclose the store's size. */
+/* Any client gets this response, because none can log in while the node is not
+ * running. It therefore reports a repair's progress only as a percentage; byte
+ * counts would disclose the store's size. */
 void respond_unavailable(struct http_exchange *x, const char *reason)
 {
     struct json_object *object = error_object(GRPC_UNAVAILABLE, reason);

@@ -9,8 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Up to this many points that are due at once, as on a busy machine, all get
- * the value computed over the whole gap. A longer gap is left unknown. */
+/* A late samples_add, as on a busy machine, adds several points at once. If
+ * there are at most this many, each gets the value computed over the whole gap.
+ * Otherwise all are unknown (NAN). */
 #define LATE_MAX 5
 
 struct ring {
@@ -57,7 +58,7 @@ void samples_free(struct samples *samples)
     free(samples);
 }
 
-/* ---- adding, with the lock held ------------------------------------------- */
+/* ---- adding, with the lock held ------------------------------------------ */
 
 static void add_point(struct ring *ring, uint64_t elapsed_ms,
                       const struct metric_total *totals, bool known)
@@ -100,7 +101,7 @@ void samples_add(struct samples *samples, uint64_t elapsed_ms,
     pthread_mutex_unlock(&samples->lock);
 }
 
-/* ---- reading -------------------------------------------------------------- */
+/* ---- reading ------------------------------------------------------------- */
 
 static const struct ring *ring_of(const struct samples *samples,
                                   unsigned step_s)

@@ -149,7 +149,7 @@ static int search_key(void *arg, const struct mvcc_kv *kv)
     return MVCC_ENOUGH;
 }
 
-/* ---- the request ---------------------------------------------------------- */
+/* ---- the request --------------------------------------------------------- */
 
 static struct pattern *ask_pattern(struct job *job, const char *name)
 {

@@ -13,8 +13,8 @@
 #define ROWS_MAX 100
 #define BUDGET_MAX_MS 2000
 #define BUDGET_UNSET_MS 500
-/* Records are sampled in runs of RUN_KEYS consecutive keys, which include the
- * first keys of each folder. The sampling interval aims at about READ_MAX
+/* Records are sampled in runs of RUN_KEYS consecutive keys. The first key of
+ * each folder is always sampled. The sampling interval aims at about READ_MAX
  * records in total. */
 #define RUN_KEYS 32
 #define READ_MAX 50000
@@ -48,7 +48,7 @@ struct space {
     size_t n;
 };
 
-/* ---- folders -------------------------------------------------------------- */
+/* ---- folders ------------------------------------------------------------- */
 
 static int compare_folders(const void *a, const void *b)
 {
@@ -103,7 +103,7 @@ static void begin_folder(struct space *space, struct bytes name)
     space->now.len = name.len;
 }
 
-/* ---- keys ----------------------------------------------------------------- */
+/* ---- keys ---------------------------------------------------------------- */
 
 /* Stops the scan. It resumes at `key`, or after it if `behind` is set. */
 static int pause_at(struct space *space, struct bytes key, bool behind)
@@ -157,7 +157,8 @@ static int count_key(void *arg, const struct mvcc_kv *kv)
 
     if (space->now.keys == 0 ||
         bytes_cmp(name, bytes_of(space->now.key, space->now.len)) != 0) {
-        /* Sample the first keys of every folder. */
+        /* A new folder needs a sample, so resume at this key with a run that
+         * reads records. */
         if (!space->reading) {
             begin_run(space, true);
             return pause_at(space, kv->key, false);
@@ -179,7 +180,7 @@ static int count_key(void *arg, const struct mvcc_kv *kv)
     return 0;
 }
 
-/* ---- the request ---------------------------------------------------------- */
+/* ---- the request --------------------------------------------------------- */
 
 static int begin_space(struct job *job)
 {

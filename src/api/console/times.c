@@ -9,7 +9,6 @@
 
 struct times *times_new(int64_t now_ms, int64_t rev)
 {
-    /* The table's pages take no memory until they are written. */
     struct times *times = mem_zalloc(sizeof(*times));
 
     CHECK(pthread_mutex_init(&times->lock, NULL) == 0);

@@ -12,7 +12,8 @@ struct transfer {
     uint64_t auth_rev;
 };
 
-/* Writes one line: {"k": .., "v": .., "mod": ..}. */
+/* Writes the key, its value and the fields of json_out_version as one JSON
+ * line. */
 static int write_exported_key(void *arg, const struct mvcc_kv *kv)
 {
     struct job *job = arg;

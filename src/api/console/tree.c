@@ -1,5 +1,6 @@
-/* Implements the `tree` endpoint: lists the folders and keys under a prefix
- * by seeking past each folder, then adds key sizes and folder counts. */
+/* Implements the `tree` endpoint: lists the children of a prefix, which are the
+ * folders and keys directly under it, by seeking past each folder. It then adds
+ * key sizes and folder counts. */
 #include "internal.h"
 
 #include <string.h>
@@ -7,8 +8,8 @@
 #define LIMIT_MAX 2000
 #define LIMIT_UNSET 200
 #define VALUES_MAX 1024
-/* After this many further keys in a folder, the scan seeks to the folder's
- * end. */
+/* After skipping this many keys of a folder that is already listed, the scan
+ * seeks to the folder's end. */
 #define PASSED_MAX 16
 /* The most keys that are counted for one response, which takes about 50 ms. */
 #define COUNTED_MAX 1500000
@@ -200,7 +201,7 @@ static int count_all(struct job *job, struct tree *tree)
     return err;
 }
 
-/* ---- the request ---------------------------------------------------------- */
+/* ---- the request --------------------------------------------------------- */
 
 static void ask_last(struct job *job, struct tree *tree)
 {
@@ -247,7 +248,8 @@ static int begin_tree(struct job *job)
     return 0;
 }
 
-/* Each step resumes in the next time slice if this one expires. */
+/* Each step before count_all stops when the time slice expires, and resumes in
+ * the next time slice. */
 int tree_run(struct job *job)
 {
     struct tree *tree;

@@ -77,9 +77,10 @@ static int keep_key(void *arg, const struct mvcc_kv *kv)
     return MVCC_ENOUGH;
 }
 
-/* Appends the greatest byte for which [key, end) is not empty, by binary
- * search. One exists, because that range had more than one key before. Sets
- * *count to the keys in the new range; counting stops at about 2. */
+/* Appends to `key` the greatest byte for which [key, end) is not empty, by
+ * binary search. Such a byte exists, because the range had at least two keys,
+ * and only one can equal `key`. Sets *count to the keys in the new range;
+ * counting stops at about 2. */
 static int add_byte(struct job *job, struct buf *key, struct bytes end,
                     int64_t *count)
 {
@@ -102,8 +103,8 @@ static int add_byte(struct job *job, struct buf *key, struct bytes end,
     return err;
 }
 
-/* Builds the key byte by byte, because the index cannot be iterated backward
- * but counts keys quickly. */
+/* Builds the last key byte by byte, because the MVCC index cannot be iterated
+ * backward but counts keys quickly. */
 int view_last(struct job *job, struct span span, struct bytes prefix,
               struct buf *key)
 {
