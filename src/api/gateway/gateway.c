@@ -29,8 +29,8 @@ static void respond_text_error(struct http_exchange *x, int code,
     gateway_respond_error(x, FAILED_HEAD, code, bytes_of(text, strlen(text)));
 }
 
-/* A form POST can request another method with X-HTTP-Method-Override. The
- * gateway serves only POST. */
+/* Returns whether the method is POST. As in etcd, the header
+ * X-HTTP-Method-Override replaces the method of a form POST. */
 static bool is_post(struct http_exchange *x)
 {
     const char *override = http_value(x, "x-http-method-override");

@@ -124,7 +124,7 @@ static void send_json(struct json_stream *stream, struct buf *json, bool last)
         stream->output->part(stream, bytes_of(json->data, json->len));
 }
 
-/* Converts and sends some fields of a long response. */
+/* Converts and sends one part of a long response. */
 static void send_item_part(struct json_stream *stream, struct bytes part,
                            bool last)
 {
@@ -209,8 +209,9 @@ static void open_call(struct json_stream *stream)
         refuse_stream(stream, GRPC_UNIMPLEMENTED, (struct bytes){0});
 }
 
-/* Handles invalid JSON. As in etcd, a bidirectional stream is only half-closed,
- * so its earlier requests, such as a watch, continue. Other calls fail. */
+/* Handles a value that is not a valid request. As in etcd, a bidirectional
+ * stream is only half-closed, so its earlier requests, such as a watch,
+ * continue. Other calls fail. */
 static void stop_reading(struct json_stream *stream, struct bytes why)
 {
     stream->shut = true;
