@@ -1,5 +1,6 @@
-/* Checks the nesting depth and size of transactions before protobuf-c, which
- * recurses at each level, unpacks them. */
+/* Measures the nesting depth of an encoded transaction and counts its
+ * operations. Callers can then reject it before protobuf-c, which recurses at
+ * each level, unpacks it. */
 #include "chorad/codec.h"
 
 #include "chorad/base/pb.h"

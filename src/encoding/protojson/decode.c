@@ -27,8 +27,9 @@ struct level {
  * known only at the field's end. lengths_put therefore inserts all prefixes in
  * one final pass. The entries are ordered by `at`. */
 struct length {
-    size_t at;    /* where it belongs in `wire` */
-    size_t value; /* while the field is open: lengths_size at its beginning */
+    size_t at; /* where it belongs in `wire` */
+    /* The length. Until length_end, it holds lengths_size as of length_open. */
+    size_t value;
 };
 
 static size_t length_open(struct reader *r)
@@ -291,9 +292,9 @@ static int read_json(const ProtobufCMessageDescriptor *type, struct bytes json,
     return err;
 }
 
-/* Builds the error message for input that read_json has rejected. Like etcd's
- * gateway, it reports a syntax error anywhere in the value first. Otherwise it
- * runs read_json again on the value alone, without any text after it. */
+/* Builds the error message for input that read_json has rejected. As in etcd's
+ * gateway, a syntax error anywhere in the value takes precedence. If there is
+ * none, read_json runs again on the value alone, without any text after it. */
 static void explain(const ProtobufCMessageDescriptor *type, struct bytes json,
                     struct buf *wire, struct buf *error)
 {
@@ -339,7 +340,8 @@ int protojson_to_wire(const ProtobufCMessageDescriptor *type, struct bytes json,
     if (err == 0)
         return 0;
     error->len = before;
-    /* Input with too many values is not parsed a second time by explain. */
+    /* Skip explain for input with too many values, because it would scan all of
+     * that input again. */
     if (err == ERR_TOO_MANY_OPS)
         buf_printf(error, "%s", err_text(err));
     else

@@ -56,9 +56,9 @@ static bool ends_in_space(struct bytes text)
     return false;
 }
 
-/* Parses an integer, which may be quoted. Go's protojson reads only the first
- * token inside the quotes, so "5,x" is 5. Leading or trailing white space is
- * rejected. */
+/* Parses an integer, which may be quoted. As in Go's protojson, only the first
+ * token inside the quotes is read, so "5,x" is 5, and leading or trailing white
+ * space is rejected. */
 static bool read_whole(const struct token *token, struct number *number,
                        uint64_t *magnitude)
 {

@@ -1,5 +1,6 @@
-/* Converts a message whose wire bytes arrive in parts. It writes complete fields, enters
- * an incomplete nested message, and buffers only an incomplete scalar field. */
+/* Converts a message to JSON while its wire bytes arrive in parts. It writes
+ * complete fields, enters an incomplete nested message, and buffers any other
+ * incomplete field. */
 #include "internal.h"
 
 #include "chorad/base/pb.h"
@@ -37,7 +38,8 @@ struct outer_message {
     uint64_t end;
 };
 
-/* Reads the head of the first field of `in`. ERR_AGAIN if `in` ends within it. */
+/* Reads the head of the first field of `in`. ERR_AGAIN if `in` ends within the
+ * head. */
 static int read_field_head(struct bytes in, struct field_head *head)
 {
     const uint8_t *at = in.data;
@@ -132,7 +134,8 @@ static void leave_complete(struct protojson_writer *writer, struct buf *json)
     writer->end = outer.end;
 }
 
-/* The unconverted bytes of the innermost message. `unread` starts at offset `base`. */
+/* Returns the buffered, unconverted bytes of the innermost message. `unread`
+ * starts at offset `base` of the wire bytes. */
 static struct bytes available_bytes(const struct protojson_writer *writer,
                                     uint64_t base)
 {
