@@ -82,11 +82,12 @@ func (s *manualScript) add(path, section string) {
 
 func (s *manualScript) addBlock(where string, step manualStep) {
 	language, options, _ := strings.Cut(step.info, " ")
-	if slices.Contains([]string{"text", "json", "yaml"}, language) {
+	// The package "examples" compares Go and Python blocks with the programs that it runs.
+	if slices.Contains([]string{"text", "json", "yaml", "go", "python"}, language) {
 		return
 	}
 	if language != "sh" {
-		s.t.Fatalf("%s: label the block sh, text, json or yaml", where)
+		s.t.Fatalf("%s: label the block sh, text, json, yaml, go or python", where)
 	}
 	hosts, mode := "admin", "in_turn"
 	for _, option := range blockOption.FindAllStringSubmatch(options, -1) {

@@ -1,0 +1,218 @@
+// Agent registers a capability in the Chora registry, and prints its view of all
+// capabilities after each change. ../../applications.md explains it.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const (
+	capabilities = "/chora/capabilities/"
+	enabledKey   = "/chora/config/enabled"
+	timeout      = 5 * time.Second
+)
+
+func main() {
+	endpoints := flag.String("endpoints", "localhost:2379", "HOST:PORT of each member, with commas")
+	ca := flag.String("cacert", "", "CA certificate; turns on TLS")
+	cert := flag.String("cert", "", "client certificate")
+	key := flag.String("key", "", "key of the client certificate")
+	user := flag.String("user", "", "user that logs in with $REGISTRY_PASSWORD")
+	ttl := flag.Int64("ttl", 30, "seconds until a dead agent's health key disappears")
+	flag.Parse()
+	if flag.NArg() != 1 {
+		log.Fatal("usage: agent [FLAGS] NAMESPACE")
+	}
+	namespace := flag.Arg(0)
+
+	config := clientv3.Config{
+		Endpoints:            strings.Split(*endpoints, ","),
+		DialTimeout:          timeout,
+		DialKeepAliveTime:    10 * time.Second,
+		DialKeepAliveTimeout: timeout,
+		Username:             *user,
+		Password:             os.Getenv("REGISTRY_PASSWORD"),
+	}
+	var err error
+	if *ca != "" {
+		files := transport.TLSInfo{TrustedCAFile: *ca, CertFile: *cert, KeyFile: *key}
+		if config.TLS, err = files.ClientConfig(); err != nil {
+			log.Fatal(err)
+		}
+	}
+	// With a password, New logs in, which fails while the cluster has no leader.
+	var client *clientv3.Client
+	retry("connect", func() error {
+		client, err = clientv3.New(config)
+		return err
+	})
+	defer client.Close()
+
+	var registry view
+	go retry("register", func() error { return register(client, namespace, *ttl) })
+	go retry("enable", func() error { return enable(client, namespace) })
+	retry("watch", func() error { return registry.follow(client) })
+}
+
+// retry repeats a task until it succeeds. A failed write may have been applied, so
+// the task must be safe to run twice.
+func retry(name string, task func() error) {
+	for err := task(); err != nil; err = task() {
+		log.Printf("%s: %v", name, err)
+		time.Sleep(time.Second)
+	}
+}
+
+// register publishes the capability under a new lease, and renews that until it
+// fails. It revokes no lease, so watchers see no delete if the next call is in time.
+func register(client *clientv3.Client, namespace string, ttl int64) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	lease, err := client.Grant(ctx, ttl)
+	if err != nil {
+		return err
+	}
+	prefix := capabilities + namespace + "/"
+	metadata, err := json.Marshal(map[string]string{
+		"dc_identifier": namespace, "dc_title": "Example", "dc_description": "An agent in Go"})
+	if err != nil {
+		return err
+	}
+	_, err = client.Txn(ctx).Then(
+		clientv3.OpPut(prefix+"metadata", string(metadata)),
+		clientv3.OpPut(prefix+"type", `"service"`),
+		clientv3.OpPut(prefix+"version", `"1.0.0"`),
+		clientv3.OpPut(prefix+"dependencies", `[]`),
+	).Commit()
+	if err != nil {
+		return err
+	}
+
+	// The renewals last as long as their context, so it has no timeout.
+	renewing, stop := context.WithCancel(context.Background())
+	defer stop()
+	renewals, err := client.KeepAlive(renewing, lease.ID)
+	if err != nil {
+		return err
+	}
+	for range renewals {
+		if err := heartbeat(client, prefix+"health", lease.ID); err != nil {
+			return err
+		}
+	}
+	return errors.New("the lease is lost")
+}
+
+func heartbeat(client *clientv3.Client, key string, lease clientv3.LeaseID) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	now := `"` + time.Now().UTC().Format(time.RFC3339) + `"`
+	_, err := client.Put(ctx, key, now, clientv3.WithLease(lease))
+	return err
+}
+
+// enable adds the namespace to a JSON array that all agents update.
+func enable(client *clientv3.Client, namespace string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	for {
+		current, err := client.Get(ctx, enabledKey)
+		if err != nil {
+			return err
+		}
+		var names []string
+		var revision int64 // A missing key compares as revision 0.
+		if len(current.Kvs) > 0 {
+			revision = current.Kvs[0].ModRevision
+			if err := json.Unmarshal(current.Kvs[0].Value, &names); err != nil {
+				return err
+			}
+		}
+		// This also detects an earlier attempt that failed but was applied.
+		if slices.Contains(names, namespace) {
+			return nil
+		}
+		value, err := json.Marshal(append(names, namespace))
+		if err != nil {
+			return err
+		}
+		result, err := client.Txn(ctx).
+			If(clientv3.Compare(clientv3.ModRevision(enabledKey), "=", revision)).
+			Then(clientv3.OpPut(enabledKey, string(value))).Commit()
+		if err != nil || result.Succeeded {
+			return err
+		}
+	}
+}
+
+// view is a copy of all capabilities at one revision. Revision 0 means that they
+// must be listed.
+type view struct {
+	Revision int64             `json:"revision"`
+	Keys     map[string]string `json:"keys"`
+}
+
+func (v *view) list(client *clientv3.Client) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	listing, err := client.Get(ctx, capabilities, clientv3.WithPrefix())
+	if err != nil {
+		return err
+	}
+	v.Revision, v.Keys = listing.Header.Revision, map[string]string{}
+	for _, kv := range listing.Kvs {
+		v.Keys[string(kv.Key)] = string(kv.Value)
+	}
+	v.changed()
+	return nil
+}
+
+// follow keeps the view current until the watch fails. The next call resumes it.
+func (v *view) follow(client *clientv3.Client) error {
+	if v.Revision == 0 {
+		if err := v.list(client); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(context.Background()))
+	defer cancel()
+	watch := client.Watch(ctx, capabilities, clientv3.WithPrefix(), clientv3.WithRev(v.Revision+1))
+	for response := range watch {
+		if err := response.Err(); err != nil {
+			if errors.Is(err, rpctypes.ErrCompacted) {
+				v.Revision = 0
+			}
+			return err
+		}
+		for _, event := range response.Events {
+			if event.Type == clientv3.EventTypeDelete {
+				delete(v.Keys, string(event.Kv.Key))
+			} else {
+				v.Keys[string(event.Kv.Key)] = string(event.Kv.Value)
+			}
+			// The header's revision can be ahead of the events that have arrived.
+			v.Revision = event.Kv.ModRevision
+		}
+		v.changed()
+	}
+	return errors.New("the watch was closed")
+}
+
+// changed is the place for the application's own work.
+func (v *view) changed() {
+	line, _ := json.Marshal(v) // Strings and numbers always encode.
+	fmt.Printf("%s\n", line)
+}

@@ -1,0 +1,171 @@
+#!/usr/bin/python3
+"""Registers a capability in the Chora registry, and prints its view of all
+capabilities after each change. ../../applications.md explains it."""
+import argparse
+import itertools
+import json
+import logging
+import os
+import threading
+import time
+from collections.abc import Callable
+from datetime import datetime, timezone
+
+import etcd3  # type: ignore[import]
+import grpc  # type: ignore[import]
+from etcd3 import Etcd3Client, etcdrpc
+
+CAPABILITIES = "/chora/capabilities/"
+ENABLED_KEY = "/chora/config/enabled"
+TIMEOUT_SECONDS = 5
+GRPC_OPTIONS = [
+    ("grpc.keepalive_time_ms", 10_000),
+    ("grpc.keepalive_timeout_ms", TIMEOUT_SECONDS * 1000),
+    ("grpc.http2.max_pings_without_data", 0),  # Keep pinging during a quiet watch.
+    ("grpc.max_receive_message_length", -1),  # A listing can exceed the default of 4 MiB.
+]
+
+
+def connect(args: argparse.Namespace, endpoint: str) -> Etcd3Client:
+    host, _, port = endpoint.rpartition(":")
+    return etcd3.client(
+        host, port, ca_cert=args.cacert, cert_cert=args.cert, cert_key=args.key,
+        user=args.user, password=os.environ["REGISTRY_PASSWORD"] if args.user else None,
+        timeout=TIMEOUT_SECONDS, grpc_options=GRPC_OPTIONS)
+
+
+def retry(args: argparse.Namespace, name: str, task: Callable[[Etcd3Client], None]) -> None:
+    """Repeats a task until it succeeds, each time with a new client at the next endpoint.
+
+    A failed write may have been applied, so the task must be safe to run twice.
+    """
+    for endpoint in itertools.cycle(args.endpoints.split(",")):
+        try:
+            with connect(args, endpoint) as client:
+                return task(client)
+        except Exception as error:
+            logging.warning("%s: %s (at %s)", name, describe(error), endpoint)
+            time.sleep(1)
+
+
+def describe(error: Exception) -> str:
+    """Returns the server's message, which etcd3's own exceptions hide."""
+    cause = error.__context__ or error
+    return str(cause.details() if isinstance(cause, grpc.Call) else error)
+
+
+def register(client: Etcd3Client, namespace: str, ttl: int) -> None:
+    """Publishes the capability under a new lease, and renews that until it fails.
+
+    It revokes no lease, so watchers see no delete if the next call is in time.
+    """
+    lease = client.lease(ttl)
+    prefix = f"{CAPABILITIES}{namespace}/"
+    fields = {
+        "metadata": {"dc_identifier": namespace, "dc_title": "Example",
+                     "dc_description": "An agent in Python"},
+        "type": "service",
+        "version": "1.0.0",
+        "dependencies": [],
+    }
+    puts = [client.transactions.put(prefix + name, json.dumps(value))
+            for name, value in fields.items()]
+    client.transaction(compare=[], success=puts, failure=[])
+
+    # For an expired lease, refresh() raises no error and returns a TTL of 0.
+    while lease.refresh()[0].TTL > 0:
+        now = datetime.now(timezone.utc).isoformat(timespec="seconds")
+        client.put(prefix + "health", json.dumps(now), lease=lease)
+        time.sleep(lease.ttl / 3)
+    raise RuntimeError("the lease is lost")
+
+
+def enable(client: Etcd3Client, namespace: str) -> None:
+    """Adds the namespace to a JSON array that all agents update."""
+    while True:
+        value, current = client.get(ENABLED_KEY)
+        names = json.loads(value) if current else []
+        revision = current.mod_revision if current else 0  # A missing key compares as 0.
+        # This also detects an earlier attempt that failed but was applied.
+        if namespace in names:
+            return
+        succeeded, _ = client.transaction(
+            compare=[client.transactions.mod(ENABLED_KEY) == revision],
+            success=[client.transactions.put(ENABLED_KEY, json.dumps([*names, namespace]))],
+            failure=[])
+        if succeeded:
+            return
+
+
+class View:
+    """A copy of all capabilities at one revision. Revision 0 means that they must be listed."""
+
+    def __init__(self) -> None:
+        self.revision = 0
+        self.keys: dict[bytes, bytes] = {}
+
+    def list(self, client: Etcd3Client) -> None:
+        listing = client.get_prefix_response(CAPABILITIES)
+        self.keys = {kv.key: kv.value for kv in listing.kvs}
+        self.revision = listing.header.revision
+        self.changed()
+
+    def follow(self, client: Etcd3Client) -> None:
+        """Keeps the view current until the watch fails. The next call resumes it."""
+        if self.revision == 0:
+            self.list(client)
+        prefix = CAPABILITIES.encode()
+        request = etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(
+            key=prefix, range_end=etcd3.utils.increment_last_byte(prefix),
+            start_revision=self.revision + 1))
+        # watch_prefix() cannot require a leader, and does not report a refused watch.
+        metadata = [("hasleader", "true"), *(client.metadata or [])]
+        watch = etcdrpc.WatchStub(client.channel).Watch(iter([request]), metadata=metadata)
+        for response in watch:
+            if response.compact_revision:
+                self.revision = 0
+                raise RuntimeError("required revision has been compacted")
+            if response.canceled:
+                raise RuntimeError(response.cancel_reason)
+            for event in response.events:
+                if event.type == event.DELETE:
+                    self.keys.pop(event.kv.key, None)
+                else:
+                    self.keys[event.kv.key] = event.kv.value
+                # The header's revision can be ahead of the events that have arrived.
+                self.revision = event.kv.mod_revision
+            if response.events:
+                self.changed()
+        raise RuntimeError("the watch was closed")
+
+    def changed(self) -> None:
+        """The place for the application's own work."""
+        keys = {key.decode(errors="replace"): value.decode(errors="replace")
+                for key, value in self.keys.items()}
+        print(json.dumps({"revision": self.revision, "keys": keys}), flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--endpoints", default="localhost:2379",
+                        help="HOST:PORT of each member, with commas")
+    parser.add_argument("--cacert", help="CA certificate; turns on TLS")
+    parser.add_argument("--cert", help="client certificate")
+    parser.add_argument("--key", help="key of the client certificate")
+    parser.add_argument("--user", help="user that logs in with $REGISTRY_PASSWORD")
+    parser.add_argument("--ttl", type=int, default=30,
+                        help="seconds until a dead agent's health key disappears")
+    parser.add_argument("namespace")
+    args = parser.parse_args()
+    logging.basicConfig(format="%(asctime)s %(message)s")
+
+    def start(name: str, task: Callable[[Etcd3Client], None]) -> None:
+        threading.Thread(target=retry, args=(args, name, task), daemon=True).start()
+
+    start("register", lambda client: register(client, args.namespace, args.ttl))
+    start("enable", lambda client: enable(client, args.namespace))
+    retry(args, "watch", View().follow)
+
+
+if __name__ == "__main__":
+    main()
