@@ -112,7 +112,7 @@ struct job {
 
     int err;
 
-    /* Private to job.c. */
+    /* Managed by job.c. */
     struct buf body;
     struct buf text;         /* the response body */
     struct shard_timer wait; /* for the member to catch up */

@@ -67,8 +67,8 @@ void json_out_piece(struct json_object *row, struct bytes value, size_t max)
 {
     if (value.len > max) {
         value.len = max;
-        /* Move back by up to two bytes to the start of a UTF-8 character. */
-        for (size_t i = 0; i < 3 && max > i; i++)
+        /* Move back by up to three bytes to the start of a UTF-8 character. */
+        for (size_t i = 0; i < 4 && max > i; i++)
             if ((value.data[max - i] & 0xc0) != 0x80) {
                 value.len = max - i;
                 break;

@@ -172,6 +172,11 @@ static void test_say(void **state)
     object = json_object_new_object();
     json_out_piece(object, text("a\xc3\xa9z"), 2);
     check_json(object, "{\"v\":\"a\"}");
+    for (size_t max = 2; max <= 4; max++) {
+        object = json_object_new_object();
+        json_out_piece(object, text("a\xf0\x9f\x98\x80z"), max);
+        check_json(object, "{\"v\":\"a\"}");
+    }
     object = json_object_new_object();
     json_out_piece(object, text("\x80\x80\x80\x80\x80"), 4);
     check_json(object, "{\"v64\":\"gICAgA==\"}");
