@@ -21,7 +21,8 @@
 /* All strings and lists are malloc'ed. The URL lists end with NULL. */
 struct cluster_member {
     uint64_t id;
-    char *name; /* "" until the member has published its attributes */
+    /* After MemberAdd, "" until the member has published its attributes. */
+    char *name;
     char **peer_urls;
     char **client_urls;
     bool is_learner;

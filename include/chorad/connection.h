@@ -138,7 +138,8 @@ void shards_take(struct shards *shards, int fd,
                  const struct connection_protocol *protocol, void *arg);
 
 /* Switches the connection to `protocol`, whose input begins with `first`. Call
- * it from `input` or `output`. The caller frees the old protocol's state. */
+ * it from `input`, `output` or a task posted to the connection's shard. The
+ * caller frees the old protocol's state. */
 void connection_switch(struct connection *connection,
                        const struct connection_protocol *protocol, void *arg,
                        struct bytes first);

@@ -304,7 +304,7 @@ struct rpc_config {
      * reported as UNAVAILABLE and clients try another member. NULL: never. Any thread. */
     bool (*repairs_damage)(void *ctx);
     /* Optional. Called once for each call, on its shard, when its status is
-     * decided. `text` may be NULL. */
+     * decided, unless its metadata is malformed. `text` may be NULL. */
     void (*on_status)(struct rpc_call *call, enum grpc_code code,
                       const char *text);
     /* Not NULL: every call fails with UNAVAILABLE before its handler runs, for this

@@ -1,5 +1,5 @@
 /* Decides whether two members belong to the same history. Only
- * identity_read_file does I/O.
+ * identity_read_file and identity_write_file do I/O.
  *
  * Member and cluster ids are derived from flags, so a member that lost its data, or a
  * cluster that was founded again, has the same ids as before. Raft would count its
@@ -7,9 +7,11 @@
  *
  * Terms
  *   directory id   A random number, created with a member's WAL.
- *   origin         The revision at which a history began: 1 if the cluster was founded
- *                  empty, or the revision of the restored snapshot. `chorad backup
- *                  restore` stores a hash of its target instead. 0 is unknown.
+ *   origin         The revision at which a history began: 1 if the cluster was
+ *                  founded empty, or the revision of the restored snapshot. 0
+ *                  is unknown. Other restores store a number with the top bit
+ *                  set: a hash of the restored state for a backup or a data
+ *                  directory, and a random number for a managed cluster.
  *   history id     A name for the history, chosen by its first leader. A recovery
  *                  changes it. It plays no part in the comparison below.
  *

@@ -83,8 +83,9 @@ struct managed_host {
     char name[MANAGED_NAME_SIZE];
     char address[MANAGED_ADDRESS_SIZE];
     int port;
-    /* "member:NAME:ID": the common name of the peer and admin certificates, and the user of
-     * the latter. Empty until the cluster has added the member. */
+    /* "member:NAME:ID": the common name of the server, peer and admin
+     * certificates, and the user of the admin certificate. Empty until the
+     * cluster has added the member. */
     char identity[MANAGED_IDENTITY_SIZE];
     bool is_founder;
     int64_t lifetime_s; /* of its certificates */

@@ -132,9 +132,9 @@ void node_await_index(struct node *node, struct node_barrier *barrier,
 void node_change_members(struct node *node, struct node_change *change);
 /* Transfers leadership from this member to `transfer->to`, or CLUSTER_ANY_TRANSFEREE. */
 void node_move_leader(struct node *node, struct node_transfer *transfer);
-/* Before a shutdown, transfers leadership to the voter that has been connected
- * longest. Waits at most two election timeouts. ERR_NOT_LEADER; ERR_UNHEALTHY if
- * no other voter is connected. */
+/* Before a shutdown, transfers leadership to the best connected voter, as
+ * engine/transferee.c ranks them. Waits at most two election timeouts.
+ * ERR_NOT_LEADER; ERR_UNHEALTHY if no other voter is connected. */
 void node_hand_over(struct node *node, struct node_transfer *transfer);
 
 /* ---- cluster version (loop only) ---- */

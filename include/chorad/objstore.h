@@ -19,7 +19,8 @@
 
 /* Zeroed memory selects the defaults. An empty string counts as NULL. The strings are
  * copied. Only s3:// uses these options. "The profile" is that of AWS_PROFILE in AWS's
- * credentials and config files; docs/backup-s3.md lists all sources. */
+ * credentials and config files; docs/reference/aws-settings.md lists all
+ * sources. */
 struct objstore_options {
     /* AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, the profile, or AWS itself. */
     const char *endpoint;

@@ -133,10 +133,11 @@ const struct request_type *request_type_of(uint32_t number);
 void *request_unpack(const struct request_type *type, struct bytes data,
                      struct arena *arena);
 
-/* Validates a normal entry that another member proposes. ERR_MALFORMED,
- * ERR_NAME_TOO_LONG, ERR_NOT_CAPABLE: applying it would stop every member, and again at
- * each restart. Empty entries pass, as do unknown request types and the v2 requests
- * that change nothing. Decodes into `scratch`, which the caller resets. */
+/* Validates a normal entry in another member's proposal or append.
+ * ERR_MALFORMED, ERR_NAME_TOO_LONG, ERR_NOT_CAPABLE: applying it would stop the
+ * member, and again at each restart. Empty entries pass, as do unknown request
+ * types and the v2 requests that change nothing. Decodes into `scratch`, which
+ * the caller resets. */
 int request_check_entry(const struct raft_entry *entry, struct arena *scratch);
 
 /* ---- checks before anything is proposed or read (pure) ------------------- */

@@ -19,7 +19,7 @@
 struct snapshot_info {
     /* The index of the last Raft entry that the image includes; 0: none. */
     uint64_t index;
-    uint64_t term; /* of that entry; 0 before etcd 3.6 */
+    uint64_t term; /* of that entry; 0 before etcd 3.5 */
     char version[SNAPSHOT_VERSION_MAX + 1]; /* storageVersion, or "" */
     uint64_t bytes;                         /* of the image */
     uint64_t

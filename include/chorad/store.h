@@ -279,7 +279,7 @@ int store_load(struct store *store, enum store_bucket bucket,
                store_visit_cb visit, void *arg);
 
 /* Sets the callback for a record that fails its CRC. It runs on the reading thread; the
- * node uses it to raise the CORRUPT alarm. */
+ * node uses it to log and report the damage. */
 void store_on_corrupt(struct store *store,
                       void (*corrupt)(void *arg, enum store_bucket bucket,
                                       struct bytes key),

@@ -41,11 +41,13 @@ int log_file_open(struct log_file *file, const char *output,
                   const struct log_rotator *rotator);
 void log_file_close(struct log_file *file);
 
-/* Writes a line of `len` bytes with one write(2), rotating the file first if it
- * is full. A line that cannot be written, or that the reader does not accept in
- * time, is dropped. If rotation fails, the file grows and rotation is retried
- * later. Waits only for a rotation's file operations, or about 20 ms per second
- * for a reader. `trouble` is filled at most once a minute. */
+/* Writes a line of `len` bytes, rotating the file first if it is full. A
+ * regular file normally gets one write(2); any other output gets pieces of at
+ * most PIPE_BUF bytes. The rest of a line that cannot be written, or that the
+ * reader does not accept in time, is dropped. If rotation fails, the file grows
+ * and rotation is retried later. Waits only for a rotation's file operations,
+ * or about 20 ms per second for a reader. `trouble` is filled at most once a
+ * minute. */
 void log_file_write(struct log_file *file, const char *data, size_t len,
                     struct log_trouble *trouble);
 

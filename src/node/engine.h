@@ -653,9 +653,10 @@ const char *engine_receive(struct engine *engine,
 /* ---- leadership.c: leadership transfer ---- */
 
 void engine_move_leader(struct engine *engine, struct node_transfer *transfer);
-/* Before a shutdown, transfers leadership to the best connected voter (transferee.c).
- * Waits at most two election timeouts. ERR_NOT_LEADER; ERR_UNHEALTHY if
- * no other voter is connected. */
+/* Transfers leadership to the best connected voter (transferee.c): before a
+ * shutdown, when the store is damaged, and for a MoveLeader with
+ * CLUSTER_ANY_TRANSFEREE. Waits at most two election timeouts. ERR_NOT_LEADER;
+ * ERR_UNHEALTHY if no other voter is connected. */
 void engine_hand_over(struct engine *engine, struct node_transfer *transfer);
 /* For the `leads` hook: returns whether a transfer has ended this member's leadership. */
 bool engine_has_handed_over(const struct engine *engine);

@@ -1,6 +1,8 @@
 /* Defines struct node, the whole member. Each of its parts has its own folder;
  * from the lowest layer to the highest:
  *
+ *   import       converts etcd's data directory before the store opens
+ *   flow         decides whether a write proceeds, waits or is refused
  *   health       derives the health state from the facts of the other parts
  *   engine       drives Raft: requests, read barriers, the WAL, leadership
  *   domain       holds the applied state: store, index, leases, auth

@@ -155,8 +155,9 @@ static inline bool call_is_from_go_client(const struct rpc_call *call)
     return call->api_version.len > 0;
 }
 
-/* An `on_redirect` for streams of events. Ends the stream with ERR_NO_LEADER if it requires
- * a leader and this member has followed none for too long. */
+/* call.c: an `on_redirect` for streams of events. Ends the stream with
+ * ERR_NO_LEADER if it requires a leader and this member has followed none for
+ * too long. */
 void call_end_if_leader_lost(struct rpc_call *call);
 
 /* Identifies the user by the token, or else by the client certificate, and counts the

@@ -1,6 +1,6 @@
-/* Converts the configuration into each module's own settings, without I/O.
- * Strings are borrowed from `c`. The caller adds callbacks and other modules.
- * */
+/* Converts the configuration into each module's own settings. Strings are
+ * borrowed from `c`. The caller adds callbacks and other modules. The only I/O
+ * is in settings_for_node, which reads the process's memory limit. */
 #ifndef CHORAD_APP_SETTINGS_H
 #define CHORAD_APP_SETTINGS_H
 

@@ -97,9 +97,10 @@ void flag_swap(const struct flag *legacy, const struct flag *other,
 /* Returns whether the flag may be given without a value. */
 bool flag_is_bool(const struct flag *flag);
 
-/* Sets the field from text; ERR_INVALID with the text of Go's or etcd's
- * parser, the field then unchanged. Doesn't touch config->set. For a number or a
- * duration, a second line of the message gives the expected form. */
+/* Sets the field from text, and does not change config->set. ERR_INVALID, with
+ * the message of Go's or etcd's parser, leaves the field unchanged. For a size,
+ * a duration or a malformed integer other than a U32, a second line of the
+ * message gives the expected form. */
 int flag_set(const struct flag *flag, struct config *config, const char *text,
              struct errmsg *msg);
 

@@ -10,9 +10,11 @@
 enum config_action args_read(int argc, char *const argv[],
                              struct config *config, struct errmsg *msg);
 
-/* Sets every flag whose variable ("ETCD_DATA_DIR") is set and not empty. Fails if
- * the flag was also given on the command line, or a value is invalid. Queues a log
- * line for unknown variables. */
+/* Sets every flag whose variable ("ETCD_DATA_DIR") is set and not empty, except
+ * ETCD_VERSION and those that env_ignored_because excludes. Fails if the flag
+ * was also given on the command line, even if the variable is empty. Fails for
+ * an invalid value, unless env_tolerates_invalid. Queues log lines for used,
+ * ignored and unknown variables. */
 int env_read(char *const env[], struct config *config, struct errmsg *msg);
 
 /* Returns whether env_ignored_because needs the other settings for this flag. */

@@ -79,12 +79,12 @@ struct inbound {
 void inbound_judge(struct inbound *inbound);
 /* Sets `refused` and returns false unless the node accepts the sender's process. */
 bool inbound_check_process(struct inbound *inbound);
-
-/* ---- inbound.c ----------------------------------------------------------- */
-
 /* Returns true if a rejected request may be logged. Allows 10 lines per 10 seconds,
  * so that clients cannot flood the server log. */
 bool inbound_may_complain(struct inbound *inbound);
+
+/* ---- inbound.c ----------------------------------------------------------- */
+
 void inbound_refuse(struct inbound *inbound, unsigned status, const char *text);
 /* Sends the response. The request must be complete or refused. */
 void inbound_respond(struct inbound *inbound, unsigned status,

@@ -6,7 +6,8 @@
  *   pipeline       one POST per message, used when there is no stream
  *   upload         a snapshot being sent to the peer
  *   death          a probe that checks whether the peer's process has exited
- *   pool           connections for the pipeline, probes and calls
+ *   pool           connections for calls
+ *   raft_pool      connections for the pipeline and probes
  *   inbound        a connection that a peer has opened to this member
  *   download       a snapshot being received on an inbound connection
  */
@@ -241,6 +242,8 @@ struct peers {
     uv_buf_t pieces[OUT_BUFS_MAX];
 };
 
+/* ---- reachability.c ------------------------------------------------------ */
+
 /* Schedules a flush of queued messages and reports before the loop polls again. */
 void peers_flush_soon(struct peers *peers);
 
@@ -249,6 +252,8 @@ struct peer *peers_find(const struct peers *peers, uint64_t id);
 
 /* Like peers_find, but ignores remotes. */
 struct peer *peers_find_member(const struct peers *peers, uint64_t id);
+
+/* ---- receive.c ----------------------------------------------------------- */
 
 /* Passes the identity in the head of a request or stream to the node's `admit`. */
 bool peers_admit(const struct peers *peers, uint64_t from,
@@ -274,16 +279,19 @@ const char *peers_wrong_sender(const struct peers *peers, uint64_t sender,
 void peers_refused(struct peers *peers, const char *why, uint64_t sender,
                    const struct raft_message *message, const char *detail);
 
-/* Adds an unknown sender as a remote with these URLs, so that Raft can respond to
- * it. */
+/* ---- unknown senders, removal and cluster ID mismatches ------------------ */
+
+/* member.c: adds an unknown sender as a remote with these URLs, so that Raft
+ * can respond to it. */
 void peers_note_remote(struct peers *peers, uint64_t id, const char *urls);
-/* Handles the report of peer `by` that this member was removed. Calls `removed`
- * once, and `removal_verified` if `verified` is set. */
+/* receive.c: handles the report of peer `by` that this member was removed.
+ * Calls `removed` once, and `removal_verified` if `verified` is set. */
 void peers_notify_removed(struct peers *peers, uint64_t by, bool verified);
-/* Logs what to do about a cluster ID mismatch, at most once a minute. */
+/* inbound_check.c: logs what to do about a cluster ID mismatch, at most once a
+ * minute. */
 void peers_warn_other_cluster(struct peers *peers);
 
-/* ---- member.c ------------------------------------------------------------ */
+/* ---- reachability.c ------------------------------------------------------ */
 
 /* Marks the peer as reachable. */
 void peer_active(struct peer *peer);
@@ -295,6 +303,9 @@ void peer_inactive(struct peer *peer, const char *action, const char *channel,
                    const char *why);
 /* Schedules the `unreachable` callback for the next flush. */
 void peer_unreachable(struct peer *peer);
+
+/* ---- member.c ------------------------------------------------------------ */
+
 /* Closes the peer's channels and fails its calls with `err`. The next flush frees
  * it. */
 void peer_close(struct peer *peer, int err);

@@ -95,7 +95,8 @@ void core_become_candidate(struct raft *r);
 void core_become_pre_candidate(struct raft *r);
 void core_resume_candidacy(struct raft *r);
 void core_become_leader(struct raft *r);
-/* Returns true if this member may campaign: a voter with no snapshot pending. */
+/* Returns true if this member may campaign: a voter that has no snapshot
+ * pending and is not replaying (raft_set_replaying). */
 bool core_promotable(const struct raft *r);
 
 /* election.c */

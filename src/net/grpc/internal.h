@@ -129,8 +129,8 @@ struct call {
     };
     struct incoming in;
     enum encoding encoding;
-    struct bytes encoding_name; /* as sent; lives as long as `stream` */
-    struct bytes content_type;  /* the same */
+    struct bytes encoding_name; /* as sent; drop_long_fields may clear it */
+    struct bytes content_type;  /* as sent; drop_long_fields may shorten it */
     struct shard_timer due;     /* its deadline */
     unsigned holds;             /* rpc_hold, and one for the call's life */
     bool started;               /* the handler has been called */

@@ -230,8 +230,8 @@ bool log_job_is_stale(const struct log_job *job);
 /* ERR_STOPPED if the keys differ, and this member no longer leads or the job is stale. */
 int log_job_yield_to_other_keys(const struct log_job *job, bool keys_differ,
                                 struct errmsg *msg);
-/* The same after learning from this object. ERR_STOPPED if
- * it has other recipients and this member no longer leads. */
+/* Calls log_job_yield_to_other_keys with the object's keys. Then notes whether
+ * the object is encrypted, and calls log_job_refuse_plaintext. */
 int log_job_check_keys(struct log_job *job,
                        const struct backup_envelope *envelope,
                        struct errmsg *msg);

@@ -147,8 +147,9 @@ static void create_identity(struct members *members,
     *identity = (struct identity){0};
     (void)identity_add(identity, (struct identity_entry){
                                      members->domain->member_id, random_id()});
-    /* Founding and restoring both start in term 1, and the first leader has term 2.
-     * A member that joins or is upgraded learns the origin from its peers. */
+    /* Founding and restoring both start in term 1, and the first leader's term
+     * is at least 2. A member that joins or is upgraded learns the origin from
+     * its peers. */
     if (founds || (start->self == 0 && term == 1))
         identity->origin = (uint64_t)mvcc_revision(members->domain->mvcc);
     if (founds && members->config->bootstrap_require_all)

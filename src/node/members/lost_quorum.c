@@ -15,8 +15,8 @@ void members_check_quorum(struct members *members, uint64_t now_ns)
     uint64_t quiet_ns =
         QUIET_ELECTION_TIMEOUTS * members->config->election_ms * NS_PER_MS;
 
-    /* The first leader has term 2. Before that, there is nothing to recover. A
-     * member does not campaign during a replay. */
+    /* The first leader's term is at least 2. Before term 2, there is nothing to
+     * recover. A member does not campaign during a replay. */
     if (engine->leader != RAFT_NONE || engine->term < 2 || members->is_copy ||
         engine->replay.active || members->leader_seen_ns == 0)
         members->leader_seen_ns = now_ns;

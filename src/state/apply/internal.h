@@ -76,8 +76,10 @@ int64_t apply_txn_revision(const struct apply *apply);
 /* Ends the transaction, reports its changes to `changed`, and returns the revision. */
 int64_t apply_commit(struct apply *apply);
 
-/* Checks the quota before a write. A committed request that exceeds the quota is still
- * executed, but its response is the returned ERR_NO_SPACE. */
+/* Checks the quota before a write. A committed request that exceeds the
+ * quota is still executed, and its result is marked `over_quota`. Its response
+ * is the returned ERR_NO_SPACE, unless `cost` is below the job's
+ * quorum_room_bytes. */
 int apply_check_quota(struct apply_context *ctx, uint64_t cost);
 
 /* Each applies one request and fills ctx->result. */

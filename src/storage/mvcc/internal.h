@@ -167,7 +167,9 @@ struct hasher {
     uint32_t crc;
     int64_t compacted;
     int64_t rev;
-    bool keeps; /* a compaction at `rev` would keep at least one key */
+    /* At least one key counts as kept at `rev`. A compaction and a HashKV scan
+     * count differently; see hasher_result, and struct kept in hash.c. */
+    bool keeps;
     /* Set by the caller if no key is live at `rev`: the alternative is computed too. */
     bool is_empty;
     uint32_t crc_all;   /* of all records up to `rev`, as a scan computes it */

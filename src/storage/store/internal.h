@@ -118,7 +118,8 @@ struct store_env {
     atomic_bool unchecked;
     /* prefetch.c: lookups request their pages first. Implies `map`. */
     atomic_bool prefetches;
-    /* map.c: the whole map, read-only. Set only for the page check and prefetching. */
+    /* map.c: the whole map, read-only. Set only when check.c, prefetch.c or
+     * retire.c needs it. */
     struct bytes map;
     bool own_map; /* `map` is a separate mapping, not LMDB's */
 };

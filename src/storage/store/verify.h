@@ -2,7 +2,7 @@
  *
  *   page, 16 bytes   number u64 | pad u16 | flags u16 | lower u16 | upper u16
  *                    (an overflow page has its page count, u32, in place of
- *                    the last two); then `lower`-16 / 2 offsets of nodes, u16
+ *                    the last two); then (lower - 16) / 2 offsets of nodes, u16
  *   node, 8 bytes    lo u16 | hi u16 | flags u16 | key bytes u16; key, data
  *                    a leaf's: lo, hi are the data's length; flag 1: the data
  *                    is the number of an overflow page; flag 2: a database

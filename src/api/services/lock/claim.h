@@ -12,8 +12,10 @@
  *   client cancels in WAITING or CHECKING --> RELEASING --> failed
  *   key is deleted in WAITING or CHECKING, or a request fails --> failed
  *
- * A canceled call deletes the key that it created. Shutdown keeps the keys, so a
- * client that retries with the same lease keeps its position in the queue. */
+ * A canceled call deletes its key if it has created the key or has waited. A
+ * waiting call therefore also deletes a key that an earlier call created with
+ * the same lease. Shutdown keeps the keys, so a client that retries with the
+ * same lease keeps its position in the queue. */
 #ifndef CHORAD_SERVICES_LOCK_CLAIM_H
 #define CHORAD_SERVICES_LOCK_CLAIM_H
 

@@ -13,9 +13,9 @@ struct s3_config {
     char *endpoint;   /* NULL: AWS itself */
     char *region;
     char *region_file; /* that set a region other than the default, or NULL */
-    char *
-        default_region_url; /* bucket_url in that region; NULL with an endpoint */
-    char *ca_file;          /* may be NULL */
+    /* bucket_url in S3_DEFAULT_REGION; NULL with an endpoint. */
+    char *default_region_url;
+    char *ca_file; /* may be NULL */
     bool keeps_system_cas;
     bool has_key_variables;
     bool has_endpoint_variable;
