@@ -41,8 +41,8 @@ static int json_out_stored(void *arg, const struct mvcc_kv *kv)
 static int json_out_put(struct job *job, const struct mvcc_kv *kv,
                         int64_t compacted)
 {
-    /* A version older than the last compaction can be read only at the
-     * compaction's revision. */
+    /* A version older than the last compaction cannot be read at its own
+     * revision, so read it at the compaction's revision. */
     struct mvcc_range range = {.key = kv->key,
                                .rev = kv->mod_rev > compacted ? kv->mod_rev
                                                               : compacted,

@@ -42,8 +42,8 @@ void json_out_id(struct json_object *object, const char *name, uint64_t id)
     json_out_text(object, name, text);
 }
 
-/* The cast is safe, because the limit on request size keeps keys and values far
- * below INT_MAX bytes. */
+/* json-c takes the length as an int. The limit on request size keeps keys and
+ * values below INT_MAX bytes. */
 static struct json_object *new_text(struct bytes b)
 {
     return json_object_new_string_len((const char *)b.data, (int)b.len);

@@ -11,7 +11,7 @@
 
 #define STREAMS_MAX 1024
 /* The limit for one user, or for one client address without auth. Each browser
- * tab has one stream, and all clients behind a proxy share an address. */
+ * tab can hold a stream, and all clients behind a proxy share an address. */
 #define STREAMS_OF_ONE_MAX 256
 
 struct live {

@@ -84,8 +84,7 @@ static void on_login_end(void *user, int code, const char *text)
 
     login->call = NULL;
     /* Only INVALID_ARGUMENT, the code for a wrong name or password, counts as a
-     * failed attempt. Other errors do not reveal whether the password is
-     * correct. */
+     * failed attempt. */
     end_try(login, code == GRPC_OK                 ? ATTEMPT_DONE
                    : code == GRPC_INVALID_ARGUMENT ? ATTEMPT_FAILED
                                                    : ATTEMPT_LEFT);

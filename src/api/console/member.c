@@ -1,6 +1,5 @@
-/* Implements `member/defrag` and `member/lead`, which forward an admin request
- * to another member. The main loop awaits the response, so no console thread
- * blocks. */
+/* Implements `member/defrag` and `member/lead`, which send an admin request to
+ * a member. The main loop awaits the response, so no console thread blocks. */
 #include "internal.h"
 
 #include "chorad/base/units.h"

@@ -82,8 +82,9 @@ void page_respond(struct http_exchange *x)
 {
     const struct console_file *file = find_file(http_path(x));
 
-    /* Fall back to index.html only for a request that accepts HTML. A request
-     * for a script that an upgrade removed must get a 404. */
+    /* An unknown path other than "/" gets index.html only if the request
+     * accepts HTML. A request for a script that an upgrade removed must get a
+     * 404. */
     if (file == NULL && strstr(http_value(x, "accept"), "text/html") != NULL)
         file = find_file(INDEX);
     if (file == NULL && strcmp(http_path(x), "/") == 0)

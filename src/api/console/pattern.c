@@ -40,7 +40,7 @@ struct pattern {
 
     /* The state of the current pattern_find. */
     uint64_t end_ns; /* 0: the clock has not been read yet */
-    size_t passed;   /* bytes charged since the last clock check */
+    size_t passed;   /* bytes counted toward PASSED_MAX */
     size_t at;       /* the input offset at the previous item */
 };
 

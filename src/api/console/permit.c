@@ -59,7 +59,8 @@ static void json_out_role(void *arg, struct bytes role)
         permit->roles,
         json_object_new_string_len((const char *)role.data, (int)role.len));
     permit->role = role;
-    /* Ignore the error for a deleted role, which has no permissions. */
+    /* Ignore ERR_ROLE_NOT_FOUND, because a user can have the root role even if
+     * that role was never created. */
     (void)auth_role_permissions(job->console->auth, role, json_out_permission,
                                 job);
 }

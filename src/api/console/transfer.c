@@ -88,8 +88,8 @@ void transfer_end(struct job *job)
 
 void transfer_reply(struct job *job)
 {
-    /* A filename in this header overrides the one that the web page has chosen,
-     * so the request can set "unnamed" to omit it. */
+    /* A filename in Content-Disposition overrides the name that the web page
+     * has chosen, so the request can set "unnamed" to omit the filename. */
     const struct http_field fields[] = {
         {"content-type", "application/x-ndjson"},
         {"content-disposition", ask_bool(job, "unnamed")

@@ -80,8 +80,8 @@ void access_admit_origin(struct http_exchange *x)
 }
 
 /* As in etcd, a client certificate does not identify a user in a gateway call.
- * While auth is enabled, a client whose certificate has a common name therefore
- * gets an error instead of being treated as anonymous. */
+ * With --client-cert-auth and auth enabled, a client whose certificate has a
+ * common name therefore gets an error instead of being treated as anonymous. */
 bool access_check_gateway(struct http_exchange *x)
 {
     struct node *node = surface_of(x)->routes->config.node;

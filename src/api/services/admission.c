@@ -95,10 +95,10 @@ static void start_trial(struct delayed_call *delayed)
     call_barrier(&delayed->trial);
 }
 
-/* A call fails after the request timeout if the member has found no leader, as
- * it would after the startup. Watches and lease renewals are exempt, and so is
- * every call to a member that has never caught up. In the other stages, a call
- * waits for as long as its client does. */
+/* Returns whether the member is in NODE_LEADERLESS and the call is older than
+ * the request timeout. Without a leader, the call would also time out after the
+ * startup. Watches and lease renewals are exempt, and so is every call to a
+ * member that has never caught up. */
 static bool has_waited_too_long(const struct rpc_call *call,
                                 const struct node_health *health)
 {
@@ -130,10 +130,11 @@ static int check_startup(const struct delayed_call *delayed,
 static int check_redirection(const struct delayed_call *delayed,
                              const struct node_health *health, int err)
 {
-    /* ERR_TIMEOUT is treated like ERR_AGAIN, so that the call can be
-     * redirected. The client would not retry a write after that error. */
+    /* The client would not retry a write after ERR_TIMEOUT. That error is
+     * treated like ERR_AGAIN, so that the call can be redirected instead. */
     bool awaits_startup = err == ERR_AGAIN || err == ERR_TIMEOUT;
-    /* The startup ends with a barrier, so a call that waits for it needs one. */
+    /* The startup ends with a read barrier, so a call that awaits the startup
+     * counts as NEED_BARRIER. */
     enum health_admission admission =
         health->admission[awaits_startup ? NEED_BARRIER : delayed->need];
 
@@ -207,8 +208,9 @@ static bool serves_everything(const struct node_health *health)
     return health->stage == NODE_SERVING;
 }
 
-/* A LeaseKeepAlive stream does not wait for a leader. keepalive_redirect ends
- * the stream if a renewal cannot reach one. */
+/* Returns whether the member's availability delays the call. A LeaseKeepAlive
+ * stream is not delayed here: keepalive_redirect ends it if a renewal cannot
+ * reach the leader. */
 static bool must_wait(const struct rpc_call *call, enum health_need need,
                       const struct node_health *health)
 {

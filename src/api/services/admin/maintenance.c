@@ -36,8 +36,8 @@ static char *alarm_text(const struct alarm *alarm, struct arena *arena)
 }
 
 /* Fills in the `errors` field as etcd does: a missing leader, then the alarms.
- * Nothing else belongs there, because cluster management tools treat a member
- * with any entry as failed. */
+ * Nothing else belongs there, because a client may treat a member with any
+ * entry as failed. */
 static void add_errors(struct services *services, struct arena *arena,
                        bool no_leader, Etcdserverpb__StatusResponse *out)
 {

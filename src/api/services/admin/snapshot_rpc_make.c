@@ -1,5 +1,5 @@
 /* Produces the chunks of a snapshot image and its checksum. Runs on its own
- * thread, so that waiting for the client blocks nothing else. */
+ * thread, because it blocks while the client is not reading. */
 #include "snapshot_rpc.h"
 
 #include "chorad/base/clock.h"
