@@ -126,8 +126,8 @@ static struct bytes decode_groups(uint8_t **out, uint8_t foreign,
         if (((a | b | c | d) & foreign) != 0 ||
             ((p[0] | p[1] | p[2] | p[3]) & 128) != 0)
             break;
-        /* Store four bytes at once. The next group overwrites the fourth, and
-         * the buffer has spare capacity for the last group's. */
+        /* Store four bytes at once. The fourth is not output: a later byte
+         * overwrites it, or it stays in the buffer's spare capacity. */
         uint32_t group = htobe32((a & 63U) << 26 | (b & 63U) << 20 |
                                  (c & 63U) << 14 | (d & 63U) << 8);
         memcpy(at, &group, sizeof(group));

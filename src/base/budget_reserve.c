@@ -11,8 +11,9 @@
  * bytes that have arrived. It continues while slow messages hold at most a
  * quarter of the part, and is then stopped until it is admitted, which lets it
  * arrive to its end. The lengths of admitted messages may total half of the
- * part. Once half of the part is in use, a new message becomes prompt only if
- * the prompt ones total at most an eighth.
+ * part. Once large messages and executing requests hold more than half of the
+ * part, a new message becomes prompt only if the prompt ones total at most an
+ * eighth.
  *
  * A message is known to be slow only after a prompt phase, and the bytes that
  * arrive in that phase stay in memory. So once the lengths of slow messages
@@ -21,9 +22,10 @@
  * arrivals. While the queue is empty, the newest untried message gets its
  * prompt phase, within the slow messages' quarter.
  *
- * Incomplete messages cannot deadlock. Prompt and admitted ones need no more memory, and
- * a message waits only while one of those, or an executing request, exists. Each bound
- * may be exceeded by one message, so that a message of any size can complete. */
+ * Incomplete messages cannot deadlock. Prompt and admitted ones need no further
+ * grant, and a message waits only while one of those, or an executing request,
+ * exists. A grant checks the bounds without counting the new message, so that a
+ * message of any size can complete. */
 #include "budget_internal.h"
 
 #include "chorad/base/check.h"
@@ -34,8 +36,9 @@
 #define GRACE_TICKS_MAX 15
 #define PACE_TICKS 20
 #define CROWD_TICKS 10
-/* A prompt sender may have this multiple of its received bytes in flight. Those bytes
- * still arrive if it is stopped, so the multiple is lower while messages wait. */
+/* A prompt sender may have this multiple of its received bytes in flight. The
+ * bytes in flight still arrive if its message is stopped, so the multiple is
+ * lower while other messages wait. */
 #define CREDIT_FACTOR 16
 #define CONTENDED_CREDIT_FACTOR 4
 /* A budget_window counts as this multiple of its size, because a client can use

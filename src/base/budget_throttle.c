@@ -6,7 +6,8 @@
 #include "chorad/base/check.h"
 #include "chorad/base/queue.h"
 
-/* One incomplete request, with its headers, never needs the overdraft. */
+/* An account needs no overdraft for up to this many bytes of incomplete
+ * requests: one message without a reservation, and headers of ordinary size. */
 #define ONE_REQUEST_BYTES (BUDGET_MESSAGE_BYTES + BUDGET_SMALL_BYTES)
 /* An account loses the overdraft after this many ticks, so that a slow client
  * cannot keep it. */
@@ -179,8 +180,8 @@ static bool blocks_others(const struct budget_account *account, size_t moved)
         return true;
     if (account->arriving_n > 0 && moved < budget_required_rate(account->part))
         return true;
-    /* A client cannot complete a message that is queued for memory, so it does
-     * not count as stalled then. */
+    /* A client cannot complete a message that is queued for memory, so its
+     * incomplete requests are then no sign of a stall. */
     return account->queued_n == 0 &&
            budget_is_exceeded(account, BUDGET_RECEIVING);
 }

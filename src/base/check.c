@@ -9,8 +9,6 @@ _Noreturn void check_failed(const char *cond, const char *file, int line)
 {
     const struct log_field fields[] = {LOG_STR("condition", cond)};
 
-    /* Log before aborting, because a supervisor often keeps only the log of a
-     * process that has crashed. */
     log_write(LOG_PANIC, file, line,
               "assertion failed; this is a bug in chorad, please report it",
               fields, 1);

@@ -119,11 +119,12 @@ uint32_t crc32c_combine(uint32_t crc_a, uint32_t crc_b, uint64_t len_b)
 
 #if defined(CRC_TARGET)
 
-/* The instruction has a latency of three cycles but can start every cycle, so
- * three adjacent stretches are computed in parallel and then combined.
- * Combining advances a stretch's CRC over the length of the next one. That
- * operation is linear, so a table can do it. Long stretches need less combining
- * per byte, but most values are short, so there are two lengths. */
+/* On common x86-64 CPUs, the instruction takes three cycles but can start every
+ * cycle. So three adjacent stretches of the input are computed in parallel and
+ * then combined. Combining advances a stretch's CRC over the length of the next
+ * stretch. That operation is linear, so a table can do it. Long stretches need
+ * less combining per byte, but do not fit short inputs, so there are two
+ * lengths. */
 #define LONG_STRETCH ((size_t)1024)
 #define SHORT_STRETCH ((size_t)128)
 

@@ -1,4 +1,5 @@
-/* Reads and writes files of variables. The rules are those of systemd.exec(5). */
+/* Reads and writes files of variables. The syntax is based on that of
+ * EnvironmentFile= in systemd.exec(5). */
 #include "chorad/base/env_file.h"
 
 #include "chorad/base/file.h"
@@ -123,7 +124,8 @@ void env_file_append(struct buf *out, const char *name, const char *value)
     } else if (strpbrk(value, "'\\") == NULL) {
         buf_printf(out, "%s='%s'\n", name, value);
     } else {
-        /* systemd does not read the shell's 'a'\''b' as one word. */
+        /* Use double quotes, because systemd does not read the shell's
+         * 'a'\''b' as a'b. */
         buf_printf(out, "%s=\"", name);
         for (const char *at = value; *at != '\0'; at++)
             buf_printf(out, "%s%c",

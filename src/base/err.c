@@ -108,7 +108,6 @@ static int from_errno(int errnum)
         return ERR_NOTFOUND;
     case EEXIST:
         return ERR_EXISTS;
-    /* These usually mean that another process holds a lock. */
     case EAGAIN:
     case EBUSY:
         return ERR_BUSY;

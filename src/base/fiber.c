@@ -8,7 +8,8 @@
 #include <sys/mman.h>
 #include <ucontext.h>
 
-/* As large as a thread's stack. Only the pages that are used take memory. */
+/* The usual default size of a thread's stack. Only the pages that are used take
+ * memory. */
 #define STACK_BYTES ((size_t)8 << 20)
 /* The size of the inaccessible guard at the stack's end, which makes an
  * overflow crash. It is a multiple of every page size. */

@@ -159,8 +159,8 @@ static size_t write_bytes(struct log_file *file, const char *data, size_t len)
     size_t done = 0;
 
     /* A line normally takes one write, so that other processes cannot
-     * interleave with it. It takes more if the disk is full or the output is
-     * not a regular file. */
+     * interleave with it. It takes more after a short write, or if it is longer
+     * than `most`. */
     while (done < len && takes_more(file)) {
         size_t part = len - done < most ? len - done : most;
         ssize_t n = write(file->fd, data + done, part);

@@ -13,8 +13,8 @@
 
 #define LONG_NS (50 * NS_PER_MS)
 #define LOG_EVERY_NS NS_PER_S
-/* The minimum time between two getrusage calls at the start of an iteration.
- * The usage logged for an iteration may include this much earlier time. */
+/* begin_turn reuses a getrusage result that is younger than this. The usage
+ * logged for an iteration may thus include up to this much time before it. */
 #define USAGE_EVERY_NS (5 * NS_PER_MS)
 
 /* The thread's resource usage up to `at_ns`. */
@@ -33,7 +33,7 @@ static _Thread_local struct {
     uint64_t began_ns; /* 0: no work since the last poll */
     uint64_t marked_ns;
     uint64_t spent_ns[TURN_PARTS_N];
-    struct usage usage; /* read at or shortly before the iteration's start */
+    struct usage usage; /* set by begin_turn; see USAGE_EVERY_NS */
     double longest_s;
     uint64_t logged_at_ns;
     uint64_t suppressed;
@@ -127,8 +127,8 @@ void loop_timer_polled(uint64_t polled_ns)
      * iteration's first part. */
     if (polled_ns >= turn.began_ns)
         return;
-    /* Between the end of the poll and the first part, libuv has run timers and
-     * read sockets. That time also belongs to this iteration. */
+    /* After the poll, libuv may run I/O callbacks before the first part begins.
+     * That time also belongs to this iteration. */
     turn.spent_ns[TURN_OTHER] += turn.began_ns - polled_ns;
     turn.began_ns = polled_ns;
 }
@@ -149,8 +149,8 @@ static enum loop_timer_part longest_part(void)
 
 /* The usage fields show the cause. CPU time close to the duration means too
  * much work, preemptions mean a shared CPU, and blocking means waiting for a
- * lock or the disk. They may omit the time between the poll and the first
- * part. */
+ * lock or the disk. The fields may omit the time between the poll and the
+ * iteration's first part. */
 static void log_long_turn(uint64_t now_ns, uint64_t took_ns,
                           enum loop_timer_part part)
 {

@@ -11,8 +11,8 @@
 #include <sys/mman.h>
 #include <time.h>
 
-/* Blocks of at least this size are freed on the reclaim thread. The kernel
- * needs a millisecond or two to free this much. */
+/* mem_free_large frees smaller blocks on the calling thread. The kernel needs a
+ * millisecond or two to free this much. */
 #define LARGE_BYTES ((size_t)8 << 20)
 /* A multiple of every page size. */
 #define PIECE_BYTES ((size_t)1 << 20)

@@ -18,8 +18,8 @@
 #define BASELINE_SYNCS 256
 /* The WAL or a job counts as idle after this long without activity. */
 #define IDLE_NS (200 * NS_PER_MS)
-/* pacing_pause does not sleep after less work than this, because the overhead
- * of sleeping would exceed the work. */
+/* pacing_pause does not sleep after less work than this, which limits the
+ * number of sleeps and so their overhead. */
 #define WORK_MIN_NS NS_PER_MS
 /* The longest sleep. It bounds how long a pause keeps a job from noticing that
  * it was canceled. */

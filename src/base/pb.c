@@ -82,8 +82,8 @@ enum pb_found pb_next(struct pb_reader *r, struct pb_field *field)
         return PB_END;
     if (pb_varint(r, &key) < 0)
         return PB_MALFORMED;
-    /* Go's decoder also rejects these field numbers, and all members must agree
-     * on which entries can be decoded. */
+    /* etcd 3.7 also rejects these field numbers, and all members must agree on
+     * which entries can be decoded. */
     if (key >> 3 == 0 || key >> 3 > FIELD_MAX)
         return PB_MALFORMED;
     *field = (struct pb_field){.number = (uint32_t)(key >> 3),

@@ -26,8 +26,8 @@ struct pool {
     struct list running;
     size_t waiting_n;
     uint64_t round; /* the highest round of any started job */
-    uint64_t
-        turns; /* caller_bit of the callers that have had a turn in `round` */
+    /* The caller_bit of each job submitted or started during `round`. */
+    uint64_t turns;
     unsigned threads_n; /* excludes the threads of abandoned jobs */
     unsigned idle_n;    /* threads that will check the queue next */
     pthread_t exited;   /* the thread that exited last */
@@ -147,9 +147,9 @@ static struct pool_job *take_next_job(struct pool *pool)
     return job;
 }
 
-/* Each thread joins the one that exited before it, and pool_stop joins the last
- * one. None of them is then still in a library's thread destructors when the
- * process exits. */
+/* Each retiring thread joins the one that retired before it, and pool_stop
+ * joins the last one. No retired thread is then still in a library's thread
+ * destructors when the process exits. */
 static void unlock_and_retire(struct pool *pool)
 {
     pthread_t previous = pool->exited;
@@ -247,7 +247,8 @@ struct pool *pool_open(const struct pool_config *config)
 
 /* Queues the job and returns NULL. If the queue then exceeds its bound, or
  * there is no thread, removes and returns a job to be refused instead: the last
- * one that was queued behind another of its caller, or else the new one. */
+ * one that was queued behind another job of the same caller, or else the new
+ * job. */
 static struct pool_job *add_within_bound(struct pool *pool,
                                          struct pool_job *job)
 {

@@ -85,7 +85,7 @@ static const char **other_urls(const struct cluster_start *start)
 }
 
 /* Fetches the member list from one peer. A response without a cluster ID or
- * without members is an error: that peer does not know its cluster yet. */
+ * without members is an error. */
 static int ask_member(struct tls *tls, const char *url,
                       struct cluster_list *list, uint64_t *cluster_id)
 {
@@ -156,8 +156,9 @@ static bool downgrade_enabled(struct tls *tls,
     return enabled;
 }
 
-/* Returns whether this server supports the cluster version. During a downgrade,
- * only servers one minor version below the cluster's may join. */
+/* Returns whether this server may join a cluster with this cluster version.
+ * During a downgrade, as in etcd, the cluster version must be one minor version
+ * above this server's version. */
 static bool version_fits(const char *version, bool downgrading)
 {
     struct cluster_semver lowest;

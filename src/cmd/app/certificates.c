@@ -164,7 +164,7 @@ static enum nearness nearness_of(int64_t left_s)
     return left_s < 30 * DAY_S ? WITHIN_30_DAYS : FAR;
 }
 
-/* Logs once at each level of `nearness`. Renewing the file resets the level. */
+/* Logs when the file's `nearness` has increased since the previous call. */
 static void warn_of_expiry(struct expiry *e)
 {
     int64_t at_s = tls_expires_s(e->certificates->tls, e->file);

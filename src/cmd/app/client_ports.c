@@ -268,8 +268,8 @@ static void listen_for_health_check(struct client_ports *ports,
         return;
     (void)snprintf(text, sizeof(text), "unix:///dev/shm/chorad-%ju",
                    (uintmax_t)mounts.st_ino);
-    /* Only PID 1 or its child replaces an existing socket, so that a second
-     * server, started by "docker exec", does not take the first one's. */
+    /* Only PID 1 or its child replaces an existing socket, so that a server
+     * started by "docker exec" does not take the main server's socket. */
     if (url_parse(&ports->health_url, text, &ignored) == 0 &&
         (getpid() == 1 || getppid() == 1 ||
          access(ports->health_url.host, F_OK) != 0) &&

@@ -68,8 +68,8 @@ static size_t connections_max(uint64_t fd_limit)
     uint64_t peers = fd_limit / 4 < PEER_FDS_MAX ? fd_limit / 4 : PEER_FDS_MAX;
     uint64_t reserved = FDS_RESERVED + peers;
 
-    /* With a low limit, the reserve would leave little or nothing for clients,
-     * so they get a third of the limit instead. */
+    /* If the reserve is at least half of the limit, clients get a third of the
+     * limit instead, so that a very low limit still admits some. */
     return fd_limit > 2 * reserved ? fd_limit - reserved : fd_limit / 3;
 }
 
@@ -118,8 +118,8 @@ void client_server_open(struct client_server *server)
 
 void client_server_stop(struct client_server *server)
 {
-    /* The console stops first, because its streams would delay the later
-     * steps. */
+    /* The console ends its jobs and live streams through the shards, so it
+     * must stop before shards_close. */
     console_stop(server->console);
     rpc_stop(server->rpc, DRAIN_MS);
     routes_stop(server->routes);

@@ -35,10 +35,10 @@ struct owner {
     gid_t gid;
 };
 
-/* Chooses the user to switch to: the first owner other than root of member/ or
- * of the data directory. That user may still need the data, for a backup job or
- * for the previous image. Without such an owner, chooses IMAGE_ID and returns
- * false. */
+/* Chooses the user to switch to: the owner of member/, or else of the data
+ * directory, skipping root. That user may still need the data, for a backup job
+ * or for the previous image. Without such an owner, chooses IMAGE_ID and
+ * returns false. */
 static bool find_owner(const char *data_dir, struct owner *owner)
 {
     struct stat st;
