@@ -53,9 +53,10 @@ enum node_stage call_required_stage(struct rpc_call *call)
     return reads_local_data(call) ? NODE_LEADERLESS : NODE_SERVING;
 }
 
-/* Membership changes, and Maintenance calls other than Alarm, are never
- * redirected, because the operator needs their real errors. Neither are server
- * streams: the Go client retries only Snapshot, which needs no quorum. */
+/* Membership changes, and Maintenance calls other than Alarm, get NEED_NOTHING,
+ * because the operator needs their real errors and not a redirection. So do
+ * server streams: the Go client retries only Snapshot, which needs no
+ * quorum. */
 enum health_need call_need(struct rpc_call *call)
 {
     if (!call_is_from_go_client(call) ||
@@ -78,10 +79,10 @@ enum health_need call_need(struct rpc_call *call)
 }
 
 /* The list has the unary calls that can be redirected and that retry.go of
- * etcd's client marks as repeatable. Streams need no long hold, because the
- * client reopens them without a limit. Authenticate is treated as repeated only
- * if it has a deadline: without one, it is taken to be part of opening a
- * stream.
+ * etcd's client marks as repeatable. Watch and LeaseKeepAlive streams need no
+ * long hold (hold_time.h), because the client reopens them any number of times.
+ * Authenticate is treated as repeated only if it has a deadline: without one,
+ * it is taken to be part of opening a stream.
  *
  * Without a leader, etcd fails a proposal with DEADLINE_EXCEEDED, after which
  * the client repeats even a write. A read-only Txn is not a proposal, so it

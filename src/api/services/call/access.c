@@ -33,7 +33,7 @@ void access_source_close(struct access_source *source)
 
 /* Records the result of a permission check. access_ended skips its recheck at
  * auth revision 0, which a caller without credentials has. That is safe,
- * because such a caller is denied here while auth is enabled. */
+ * because such a caller may read no key while auth is enabled. */
 static int end_access_check(struct access *access, const struct auth_who *who,
                             int err)
 {

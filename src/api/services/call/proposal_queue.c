@@ -2,9 +2,10 @@
  * The proposals in Raft form the shard's window, whose size is limited.
  *
  * Raft, the WAL and the peer streams are first in, first out. A short queue
- * there lets a light client's write through promptly, at whichever member it
- * arrives. The other proposals wait here, queued by user or by connection,
- * until the window has space and the write rate allows them.
+ * there keeps a client that writes little from waiting behind one that writes
+ * much. Proposals outside the window wait here, queued by user or by
+ * connection, until the window has space and the write rate allows them.
+ * Exempt calls (rpc_is_exempt) do not wait here.
  *
  * A forwarded proposal can be lost, and would then fill the window until it
  * times out. A full window therefore lets one proposal pass at intervals. Once

@@ -1,7 +1,7 @@
 /* Passes batches of changes from the main loop to the services that follow them
- * on this shard. This file uses the feed, which closed.h hides from other
- * files, and receives all changes. Each following service must check which
- * clients may see them. */
+ * on this shard. This file is exempt from closed.h, because it takes all
+ * changes from the feed without a permission check. Each of those services must
+ * check which clients may see a change. */
 #define SERVICES_UNCHECKED_ACCESS
 #include "services/changes.h"
 

@@ -1,8 +1,8 @@
 /* Builds and sends the responses to ranges and read-only transactions. */
 #include "range_response.h"
 
-/* If a connection has this many unsent bytes, no records of a new response are
- * encoded in advance. */
+/* If a connection has this many unsent bytes, a new response gets no allowance
+ * for encoding records in advance (`max` in struct query_remainder). */
 #define BACKLOG_BYTES ((size_t)1024 * 1024)
 
 void range_response_begin(struct rpc_call *call,

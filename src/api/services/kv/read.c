@@ -117,8 +117,8 @@ static int read_wide(struct loop_job *job)
     struct read *read = job->state;
     struct mvcc_reader *reader;
     uint64_t now_ns = clock_mono_ns();
-    /* As for every read, permissions are checked after the barrier, because
-     * they may have changed during the wait. */
+    /* Permissions are checked after any barrier, because they may have changed
+     * during the wait. */
     int err = permit_range(read);
 
     if (err == 0) {
@@ -176,7 +176,7 @@ static int read_txn(struct read *read, struct mvcc_reader *reader)
 }
 
 /* Limits the bytes of records that a transaction reads on a worker, for example
- * to sort by value. etcd cannot send a larger response either. */
+ * to sort by value. The limit equals the largest response that etcd sends. */
 #define TXN_BYTES INT32_MAX
 
 static int read_wide_txn(struct loop_job *job)
@@ -306,8 +306,8 @@ static void resume_read(struct read *read, int err)
         read->run(read);
         return;
     }
-    /* As in etcd, the request duration metric includes a Range that failed at
-     * the barrier, but not such a transaction. */
+    /* As in etcd, record the duration of a Range that failed at the barrier,
+     * but not that of a transaction. */
     if (read->run == run_range)
         observe_read(read->call, SERVICE_RANGE, 0, err, clock_mono_ns());
     rpc_fail(read->call, err);

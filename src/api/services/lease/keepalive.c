@@ -313,9 +313,9 @@ void keepalive_drained(struct rpc_call *call)
     continue_stream(call->state);
 }
 
-/* Renewals need only the leader's response, so they succeed at a member that
- * lags or whose disk hangs. The stream is therefore redirected only if the
- * member is cut off from the leader and a renewal is pending. */
+/* At a follower, renewals need only the leader's response, so they succeed even
+ * if the follower lags or its disk hangs. The stream is therefore redirected
+ * only if the member is cut off from the leader and a renewal is pending. */
 void keepalive_redirect(struct rpc_call *call)
 {
     const struct keepalive *k = call->state;

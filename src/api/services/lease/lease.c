@@ -160,9 +160,9 @@ static void send_lease_query(struct loop_job *job)
     node_lease_info(services_of(job->call)->node, &query->node);
 }
 
-/* Listings of many keys run one at a time. Otherwise several could copy all
- * their key names in the same iteration of the main loop. This member's own key
- * count is close enough to the leader's to decide that. */
+/* Queries that list many keys run one at a time. Otherwise several could copy
+ * all their keys in the same iteration of the main loop. This member's count of
+ * the lease's keys serves as an estimate of the leader's. */
 static void begin_query(struct loop_job *job)
 {
     struct services *services = services_of(job->call);

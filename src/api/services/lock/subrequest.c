@@ -88,6 +88,8 @@ void subrequest_txn(struct subrequest *request, struct rpc_call *call,
                         request_txn_cost(txn));
 }
 
+/* Passes a quota cost of 0, so that keys can be deleted while the store exceeds
+ * its quota. */
 void subrequest_delete(struct subrequest *request, struct rpc_call *call,
                        struct bytes key,
                        void (*then)(struct subrequest *, int, struct bytes))
@@ -97,8 +99,6 @@ void subrequest_delete(struct subrequest *request, struct rpc_call *call,
     int err;
 
     init_request(request, call, then);
-    /* The cost is 0, so that keys can be deleted while the store exceeds its
-     * quota. */
     req.key = (ProtobufCBinaryData){key.len, (uint8_t *)(uintptr_t)key.data};
     err = request_check_delete(&req);
     if (err < 0)

@@ -150,7 +150,7 @@ static int64_t known_rev(const struct wait_queue *queue)
     return queue->scanned_rev > seen ? queue->scanned_rev : seen;
 }
 
-/* Admits a waiter once the queue is current up to its revision. Only then does
+/* Admits a waiter once the queue is current up to waiter->rev. Only then does
  * a missing key, or one with another create revision, prove that the
  * candidate's key was deleted. */
 static void admit_waiter(struct wait_queue *queue, struct waiter *waiter)

@@ -1,6 +1,6 @@
-/* Reads span attributes from an encoded request. It reads the fields in place, because
- * unpacking would copy the values, and is not safe for a transaction that was refused
- * for its size or depth. */
+/* Reads span attributes from an encoded request, without unpacking it.
+ * Unpacking would copy the values, and would be unsafe for a transaction that
+ * was refused for its size or depth. */
 #include "operation.h"
 
 #include "chorad/base/pb.h"

@@ -67,9 +67,9 @@ static void match_behind(void *arg, struct range_link *link)
         scan->others++;
 }
 
-/* Uses the range index, which is faster unless a key matches very many watchers
- * outside the scan. In that case, it compares the key with each watcher of the
- * scan. */
+/* Finds the scan's watchers of the key, normally with the range index. Once a
+ * key has matched more than WATCH_CROWD watchers outside a scan, the shard is
+ * `crowded`, and later keys are compared with each watcher of the scan. */
 static void match_change(struct scan *scan, struct bytes key)
 {
     struct watch_shard *shard = scan->shard;

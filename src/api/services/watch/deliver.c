@@ -111,8 +111,8 @@ static void respond_progress(struct watch_shard *shard)
 }
 
 /* Live watchers whose range may have changed in the skipped revisions catch up
- * from the store. The others stay live, because a compaction can cancel only a
- * lagging watcher. */
+ * from the store. The others stay live: if they lagged, a compaction could
+ * cancel them although they have missed no event. */
 void watch_gap(struct changes_follower *follower, int64_t from,
                const struct mvcc_span *span)
 {

@@ -1,6 +1,6 @@
-/* Delivers a large revision (large.h). One pass computes the response sizes for
- * all watchers of the shard that have reached it, and then the responses are
- * queued. */
+/* Delivers a large revision (large.h) to the shard's watchers that have reached
+ * it, unless their stream is over its send budget. One pass computes the sizes
+ * of their responses, and then the responses are queued. */
 #include "large.h"
 
 #include <stdlib.h>

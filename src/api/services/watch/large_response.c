@@ -51,8 +51,9 @@ static struct large_run *run_at(const struct large_response *response,
     return (struct large_run *)(void *)(response->runs.data + at);
 }
 
-/* Appends about `max` bytes of the chunk's events. Returns how many events it has
- * completed, or an error. */
+/* Appends the chunk's events until `max` bytes are reached. The last event may
+ * exceed `max`, but the output is cut at PART_BYTES, or at `max` if that is
+ * larger. Returns how many events it has completed, or an error. */
 static int put_chunk(struct large_response *response,
                      const struct large_chunk *chunk, size_t max,
                      struct buf *out)

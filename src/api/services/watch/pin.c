@@ -6,8 +6,9 @@
 
 #include <stdlib.h>
 
-/* The minimum interval between advances of the pin. Each advance visits every
- * lagging watcher, or every large response, of the stream. */
+/* Recomputing `lag_rev` visits every lagging watcher of the stream, and
+ * recomputing `response_rev` every large response. Each is done at most once in
+ * this interval, unless there is nothing left to visit. */
 #define ADVANCE_NS (100 * NS_PER_MS)
 
 struct watch_pin {

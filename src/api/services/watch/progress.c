@@ -4,9 +4,9 @@
 
 #include "chorad/base/clock.h"
 
-/* Returns whether the stream has watchers, and all of them have been sent every
- * event up to `seen`. Takes amortized constant time, because a stream may have
- * a million watchers. */
+/* Returns whether the stream has watchers, all of them are live, and none has a
+ * start revision after `seen`. It takes amortized constant time, which matters
+ * for a stream with a million watchers. */
 static bool all_synced(struct watch_stream *stream)
 {
     int64_t seen = stream->shard->changes->seen;

@@ -1,10 +1,11 @@
 /* Decides which lagging watchers each scan of the store serves.
  *
- * Streams take turns to lead scans. The leader of a scan is that stream's
- * longest-waiting watcher. If it lags by N revisions, the turn begins at most N
- * revisions before its next revision. The scans of a turn move only forward,
- * and also serve the other watchers that they pass. Watchers that arrive later
- * therefore cannot prolong the turn.
+ * Streams take turns. A turn is a series of scans that are led by one stream's
+ * longest-waiting watcher. The scans also serve the other watchers that they
+ * pass. To include more of those, a turn may begin up to N revisions before a
+ * leading watcher that lags by N. The first scan fixes how many revisions the
+ * turn may cover: as many as there are from its start to `seen`. Watchers that
+ * arrive later therefore cannot prolong the turn.
  *
  * These scans alternate with scans for the watchers near the current revision,
  * if there are any. The latter scans prefer the watchers that fell behind most

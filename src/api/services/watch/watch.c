@@ -15,7 +15,7 @@
 
 /* ---- watchers by id ---- */
 
-/* The hash is seeded, so that a client that chooses ids cannot force
+/* The hash has a random seed, because a client may choose ids in order to cause
  * collisions. */
 static uint64_t watcher_hash(const struct watch_stream *stream, int64_t id)
 {
@@ -72,8 +72,8 @@ static int64_t free_id(struct watch_stream *stream)
 
 /* Returns the cancel reason if the caller may not watch the range, or else
  * NULL. As in etcd, permissions are checked only when a watcher is created, so
- * revoking them does not end it. The reason is the full text of a gRPC status,
- * because clients match on it. */
+ * revoking them does not end the watcher. The reason is the full text of a gRPC
+ * status, also as in etcd. */
 static const char *why_forbidden(const struct rpc_call *call, struct bytes key,
                                  struct bytes end, struct access *access)
 {
@@ -309,10 +309,10 @@ static void stream_drained(struct rpc_call *call)
     rpc_resume(call);
 }
 
-/* A stream that requires a leader ends once the leader is lost. Any other
- * stream ends after a long outage, as it does at shutdown, but only for the Go
- * client, which is known to resume it. For other clients it stays open, as on
- * etcd. */
+/* A stream that requires a leader ends at NODE_OUTAGE_LEADER_LOST. Any other
+ * stream ends at NODE_OUTAGE_LONG, with the same error as at shutdown, but only
+ * for the Go client, which is known to resume it. For other clients it stays
+ * open, as on etcd. */
 static void redirect_stream(struct rpc_call *call)
 {
     if (call->has_leader)
