@@ -59,7 +59,7 @@ struct host_tasks {
     const struct config *config;
     const char *dir;
     struct managed_host host;
-    struct tls_list names; /* for its certificates; borrowed from `config` */
+    struct tls_list names; /* for the certificates; borrowed from `config` */
     struct node *node;
     uv_timer_t timer;
     atomic_bool stopping;

@@ -54,7 +54,8 @@ static void collect_s3_settings(const struct config_backup *backup,
     }
 }
 
-/* "cluster init" and "join" write one metrics URL, on a loopback address. */
+/* By default, "cluster init" and "join" write one metrics URL, on a loopback
+ * address. */
 static bool is_default_metrics(const struct config *config, const char *name)
 {
     const struct url_list *urls = &config->listen_metrics_urls;

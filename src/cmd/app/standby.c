@@ -1,5 +1,6 @@
-/* Runs the client server without a node. Connections are accepted on a thread of their
- * own, because startup blocks the main thread. */
+/* Serves the client ports while the member has no node: during a repair, or
+ * while it waits to rejoin. Connections are accepted on a separate thread,
+ * because startup blocks the main thread. */
 #include "standby.h"
 
 #include "chorad/base/check.h"

@@ -65,10 +65,10 @@ static void choose_earlier_history(struct backup_restore *r)
     }
 }
 
-/* Prefers the host's own history, because another one may come from a restore
- * test. If `cluster restore` has replaced the own history (parent_index is
- * INT64_MAX), the successor may be a test or the cluster's newer state, so the
- * operator must choose. */
+/* Prefers this host's history, because another one may come from a restore
+ * test. If `cluster restore` has replaced this host's history (the successor's
+ * parent_index is INT64_MAX), the successor may be a test or the cluster's
+ * newer state, so the operator must choose. */
 static int choose_own_history(struct backup_restore *r, struct errmsg *msg)
 {
     const struct backup_catalog *catalog = &r->location.catalog;
@@ -223,9 +223,9 @@ static int build_from_backup(void *arg, const char *dir,
 /* ---- the result ---- */
 
 /* Returns the length of the period before the target time whose writes the
- * restored state may lack. It can exceed the usual interval, because a write is
- * recorded with too late a time after a restart, after a long outage of the
- * backup location, or while a clock is ahead. */
+ * restored state may lack. It can exceed BACKUP_MARK_INTERVAL_MS, because a
+ * write can be recorded with too late a time: after a restart, after a long
+ * outage of the backup location, or after a leader's clock was ahead. */
 static uint64_t restore_tolerance_ms(const struct backup_restore *r)
 {
     uint64_t restored_ms = r->status.at.time_ms;

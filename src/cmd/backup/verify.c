@@ -5,9 +5,10 @@
  * read. If the newest chain fails, it uploads a marker that makes the leader
  * take a new base.
  *
- * Pruning may run at the same time, so the history is listed again before a
- * result counts. If a failed chain was pruned, the verification restarts. If a
- * chain that passed was pruned, or is about to expire, it gets no marker. */
+ * Pruning may run at the same time, so the history is listed again after a
+ * chain fails, and before the markers for verified chains are uploaded. If a
+ * failed chain was pruned, the verification restarts. If a chain that passed
+ * was pruned, or is about to expire, it gets no marker. */
 #include "cmd/backup.h"
 #include "verify_report.h"
 

@@ -83,9 +83,10 @@ static void append_edited(struct buf *out, const char *line,
     env_file_parse(bytes_of_string(line), &variables);
     to = variables.count > 0 ? replacement_in(variables.items[0].name, change)
                              : NULL;
-    /* If the operator has changed the address in the settings, the member has
-     * copied it to host.json at startup. Only etcdctl's endpoint then still has
-     * the old address. */
+    /* etcdctl's endpoint can have an older address than host.json: if the
+     * operator edits the address in the settings, the member copies it to
+     * host.json at startup. So a single endpoint's host is replaced, whatever
+     * it is. */
     endpoint = env_list_get(&variables, "ETCDCTL_ENDPOINTS");
     if (endpoint != NULL && strchr(endpoint, ',') == NULL &&
         url_parse(&url, endpoint, NULL) == 0)
@@ -142,7 +143,8 @@ static int read_edited(const char *path, const struct address_change *change,
     return err;
 }
 
-/* Sets *urls to a copy of the variable's URLs, which must include the host's. */
+/* Parses the URLs of the variable `name` into *urls. Returns ERR_NOTFOUND, with
+ * *urls still set, if none of them has `address` as its host. */
 static int read_advertised(const struct env_list *settings, const char *name,
                            const char *address, struct url_list *urls,
                            struct errmsg *msg)

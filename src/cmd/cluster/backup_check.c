@@ -50,7 +50,8 @@ static int await_history(struct objstore *store, const char *dir,
                          const char *folder, bool *found, struct errmsg *msg)
 {
     uint64_t deadline_ns = clock_mono_ns() + FIRST_UPLOAD_NS;
-    /* A directory shows the folder even while the first base is incomplete. */
+    /* A file:// location has the folder even while the first base is
+     * incomplete. */
     char *path = dir != NULL && folder[0] != '\0'
                      ? mem_printf("%s/%s", dir, folder)
                      : NULL;

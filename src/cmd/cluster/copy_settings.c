@@ -52,7 +52,7 @@ static void report_omissions(const struct managed_settings *inviter,
     }
     for (size_t i = 0; i < inviter->omitted.count; i++) {
         const char *name = inviter->omitted.items[i].name;
-        /* The join command sets these flags itself, so they are not
+        /* The join command sets or refuses these flags, so they are not
          * reported. */
         bool is_set_here = strcmp(name, "data-dir") == 0 ||
                            (server_flag_refusal(name) != NULL &&

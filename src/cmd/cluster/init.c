@@ -1,6 +1,6 @@
-/* Implements "chorad cluster init", which sets up the first host of a cluster. The
- * file INIT_UNFINISHED is written first and removed last. While it exists, a repeated
- * command keeps the files that exist, and writes the others. */
+/* Implements "chorad cluster init", which sets up the first host of a cluster.
+ * The file INIT_UNFINISHED is written before the CAs and removed last. While it
+ * exists, a repeated command resumes the setup. */
 #include "restore.h"
 
 #include "chorad/app.h"

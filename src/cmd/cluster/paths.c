@@ -73,7 +73,8 @@ int paths_check(const struct site *site, const char *name, const char *path,
     return err;
 }
 
-/* Returns whether the directory is empty, and only root can write to it. */
+/* Returns whether the directory belongs to root, is not world-writable, and is
+ * empty except for lost+found. */
 static bool is_unused_by_root(int fd)
 {
     DIR *dir = fdopendir(dup(fd));
@@ -159,7 +160,7 @@ void paths_format_drop_in(const struct config *config, struct buf *out)
     const char *backup = paths_backup_dir(config);
     struct env_list dirs = {0};
 
-    /* The unit must not name the backup directory: systemd would wait for a
+    /* The drop-in avoids naming the backup directory: systemd would wait for a
      * share that hangs, and fail with one that is stale. ProtectSystem=strict
      * has the same problem, because it remounts every mount read-only. With
      * "full", the share is writable, even if it is mounted later. */
@@ -186,7 +187,8 @@ int paths_save_drop_in(const struct new_host *new, struct errmsg *msg)
     struct buf text = {0};
     int err;
 
-    /* An earlier setup of this host may have left a file, which is emptied. */
+    /* A drop-in from an earlier setup of this host is overwritten, even if this
+     * setup needs none. */
     if (new->drop_in.len == 0 && !file_exists(PATHS_DROP_IN))
         return 0;
     buf_printf(&text, "# Written by \"chorad cluster init\" or \"join\".\n");

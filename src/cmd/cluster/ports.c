@@ -52,8 +52,8 @@ static int listen_on_port(const char *address, int port, int *fd,
     return err;
 }
 
-/* Checks that the host's address leads to `listener` by connecting to it. This
- * also works behind NAT, where the address is not a local one. */
+/* Checks that the host's address leads to `listener` by connecting to it. The
+ * address need not be a local one, so the check can also pass behind NAT. */
 static int check_reaches_self(const struct managed_host *host, int listener,
                               struct errmsg *msg)
 {

@@ -84,8 +84,8 @@ static int make_voter(struct retry *retry, struct resize *r, size_t n)
         err = admin_promote(retry->admin, r->numbered[n]->id, &retry->msg);
         return report_change(retry, err, "promote", "promoted", r->urls[n]);
     }
-    /* A member that was listed earlier in this run is not added again. It is
-     * either rejoining, or was removed by another run that is shrinking the
+    /* A member that was listed earlier in this run is not added again. It may
+     * be rejoining, or another run may have removed it to shrink the
      * cluster. */
     if (r->listed_ns[n] != 0 &&
         clock_mono_ns() - r->listed_ns[n] < REJOIN_GAP_NS)

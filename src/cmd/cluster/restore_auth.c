@@ -1,5 +1,6 @@
-/* Edits the users and roles of a restored store, so that its member never runs without
- * authentication or with another host's old identity. */
+/* Edits the users and roles of a restored store before its member starts:
+ * revokes the hosts' old identities, adds this host's new one, and enables
+ * authentication. */
 #include "restore.h"
 
 #include "chorad/auth.h"

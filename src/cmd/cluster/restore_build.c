@@ -59,8 +59,10 @@ static void warn_if_recent(const struct backup_history *history)
                       backup_time_text(history->head.time_ms).text);
 }
 
-/* Returns a revision that is safely above all in the host's backup location. The new
- * history replaces the location's current one if it continues that cluster. */
+/* Returns a revision above all those in the host's backup location, or 0 if the
+ * location is empty or cannot be listed. Records the location's default history
+ * as replaced if the command is `cluster restore`, or if the source is that
+ * location. */
 static uint64_t read_own_location(struct host_restore *r,
                                   struct restore_edits *edits)
 {

@@ -1,8 +1,9 @@
-/* Moves a host's old data aside and its restored data into place. The data and WAL
- * directories may be mount points, so only their entries move.
+/* Moves a host's old data aside and its restored data into place. The data and
+ * WAL directories may be mount points, so only their entries move.
  *
- * The member's user can replace any entry of those directories with a link. Root therefore
- * uses such paths only as that user, and builds the new data through a descriptor. */
+ * The member's user can replace any entry of those directories with a link.
+ * Root therefore creates, moves and removes the entries as that user, and
+ * builds the new data through a descriptor. */
 #include "restore.h"
 
 #include "chorad/base/file.h"

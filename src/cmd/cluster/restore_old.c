@@ -12,8 +12,9 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-/* By default, a restore raises the revision by at least this much. So large a
- * difference is not taken as a number of writes. */
+/* By default, a restore raises the revision by at least this much. A difference
+ * of this size may come from an earlier restore, so it is not reported as a
+ * number of dropped revisions. */
 #define RAISED_BY 1000000000
 
 /* ---- calls ---- */

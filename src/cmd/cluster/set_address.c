@@ -1,6 +1,6 @@
-/* Implements "chorad cluster set-address". It changes this host's files before the
- * membership: the others accept a member's connections only from a certified address, and
- * they may need this member for a quorum. */
+/* Implements "chorad cluster set-address". It changes this host's files before
+ * the membership: the other members accept this member's connections only from
+ * an address that its certificate covers, and they may need it for a quorum. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
