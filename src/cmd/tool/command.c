@@ -320,7 +320,8 @@ bool tool_knows(int argc, char *argv[])
 {
     int at = flags_skip(argc, argv, 1);
 
-    /* The first word that is not a flag decides: the server takes only flags. */
+    /* The server takes only flags. So the line is a command if, after any
+     * command flags, it has the first word of a command's name. */
     for (size_t i = 0; i < tool_command_count && at < argc; i++)
         if (command_begins(&tool_commands[i], argv[at]))
             return true;

@@ -17,8 +17,8 @@ int tool_run_in_image(const struct command *command, struct options options)
     char *existing;
     int status;
 
-    /* Only "snapshot restore" and "backup restore", which have F_MEMBER, have a
-     * default for --data-dir. */
+    /* "snapshot restore" and "backup restore", which have F_MEMBER, use a
+     * default if --data-dir is missing. */
     if (options.data_dir == NULL && (command->flags & F_MEMBER) == 0)
         return command->run(&options);
     given = (command->flags & F_MEMBER) != 0 ? restore_data_dir(&options)

@@ -2,8 +2,8 @@
  * fails if the key's mod_revision has changed.
  *
  * The server does not publish its limits, and does not name the key that made a
- * transaction fail. So a failed transaction is halved until it succeeds or
- * holds a single key, which is then reported with the reason. */
+ * transaction fail. So a transaction that fails on a guard, a lease or a limit
+ * is halved until it succeeds or holds a single key. */
 #include "internal.h"
 
 /* The size limit of a batch, far below the default of --max-request-bytes. A

@@ -19,8 +19,8 @@ struct time_bounds {
     /* The first mark with a higher revision than `before`. Only the first
      * segment that ends after the time is searched; zeroed if it has none. */
     struct backup_mark after;
-    /* The segment of `after` spans an election, or is a leader's first and so
-     * has no previous term. */
+    /* The segment of `after` spans an election, or its previous term is
+     * unknown, as in a leader's first segment. */
     bool has_new_leader;
     bool is_clamped; /* a later write has the same time as `after` */
 };

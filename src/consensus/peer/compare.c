@@ -7,8 +7,9 @@
 /* A host name is queried again once its result has this age. */
 #define COMPARE_REFRESH_MS 30000
 
-/* Sets `out` to the host's addresses, which are borrowed until the loop continues.
- * Returns false until the first query for a name has finished. */
+/* Sets `out` to the host's addresses, which it borrows from the resolver's
+ * cache or from `host`. Returns false until the first query for a name has
+ * finished. */
 static bool find_host_addresses(struct net *net, char **host,
                                 struct tls_list *out)
 {

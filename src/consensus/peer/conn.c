@@ -1,6 +1,5 @@
-/* Reads and writes a socket on the libuv loop; all peer traffic passes through
- * here. libuv has no stream timeouts, so this file enforces the limits on a
- * silent peer. */
+/* Reads and writes a peer's socket on the libuv loop. libuv has no stream
+ * timeouts, so this file implements the read and write timeouts. */
 #include "conn.h"
 #include "chorad/base/address.h"
 #include "chorad/base/check.h"

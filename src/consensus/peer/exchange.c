@@ -59,8 +59,8 @@ static void slot_free(void *arg)
     free(slot);
 }
 
-/* Frees a slot that has no exchange and is no longer in the pool. If it has a
- * connection, it is freed once that has closed. */
+/* Frees a slot that has no exchange and is no longer in the pool. A slot with a
+ * connection is freed after the connection has closed. */
 static void drop_slot(struct slot *slot)
 {
     CHECK(!slot->closed);
@@ -252,7 +252,7 @@ static void dial_slot(struct slot *slot)
     uint64_t left = x->until_ms > now ? x->until_ms - now : 1;
     size_t to_try =
         pool->urls->all.n > x->tries ? pool->urls->all.n - x->tries : 1;
-    /* The remaining time is divided among the URLs that have not been tried. */
+    /* The remaining time is divided among the remaining dials. */
     uint64_t share = left / to_try;
 
     /* The member's URLs have changed, and none of the new ones is valid. */
@@ -284,7 +284,7 @@ static void on_slot_dialed(void *arg, struct conn *conn, const char *why)
         return;
     }
     peer_urls_rotate(pool->urls, slot->picked);
-    /* Each URL is tried once, unless the exchange times out first. */
+    /* The exchange dials at most as many times as there are URLs. */
     if (++slot->x->tries < pool->urls->all.n)
         dial_slot(slot);
     else

@@ -1,4 +1,4 @@
-/* Sends a request before the member's loop exists, on a temporary loop. */
+/* Sends a blocking request to a peer, on a temporary loop. */
 #include "exchange.h"
 
 #include "chorad/base/check.h"

@@ -274,9 +274,9 @@ static void judge_stream(struct inbound *inbound)
         inbound_refuse(inbound, 404, "invalid from");
         return;
     }
-    /* The path names the sender, as in etcd. Its identity is checked before its
-     * removal: a cluster that was founded again has the same member ids, and a
-     * 410 would make one of its members exit. */
+    /* The path names the sender, as in etcd. The identity check precedes the
+     * check for a removed member: a cluster that was founded again has the same
+     * member ids, and a 410 would make one of its members exit. */
     inbound->sender = from;
     if (!check_identity(inbound))
         return;

@@ -1,4 +1,4 @@
-/* Opens and closes the transport, and writes all queued messages before the
+/* Opens and closes the transport, and writes the queued messages before the
  * loop polls.
  *
  *   peers_send --> queues --before the loop polls--> one write per stream

@@ -258,8 +258,8 @@ static void end_without_stream(struct stream_reader *reader)
         net_timer_set(&peer->peers->net, &reader->redial, UNDECIDED_MS);
         return;
     }
-    /* A 404 means that the peer does not know this member. That ends when the
-     * peer applies this member's addition. */
+    /* A 404 means that the peer does not know this member. It may not have
+     * applied this member's addition yet. */
     if (status == 404)
         (void)snprintf(why, sizeof(why),
                        "peer %" PRIx64 " failed to find local node %" PRIx64,

@@ -37,7 +37,7 @@ struct upload {
     struct http1_reader reader;
     struct buf head; /* the request head and the Raft message */
     struct buf response;
-    struct net_timer timer; /* start, refusal or response timeout */
+    struct net_timer timer; /* deferred start or failure; response timeout */
     bool sent_all;
     bool ended;
     bool conn_closed;
@@ -124,8 +124,8 @@ static void end_upload(struct upload *u, int err, const char *why)
     struct peers *peers = u->peers;
     struct peer *peer = u->peer;
 
-    /* Both a failed write and the end of the connection can call this
-     * function. */
+    /* uploads_close also passes uploads that have ended but are not freed
+     * yet. */
     if (u->ended)
         return;
     u->ended = true;
