@@ -23,7 +23,7 @@ static void hand_back(struct pool_job *job, int err)
     struct net_work *work = container_of(job, struct net_work, job);
     struct net_workers *workers = &work->net->workers;
 
-    (void)err; /* set only for a query at net_close; its result is unused */
+    (void)err; /* nonzero only for a query that net_close has stopped */
     (void)queue_push(&workers->finished, &work->node);
     CHECK(uv_async_send(&workers->wake) == 0);
 }

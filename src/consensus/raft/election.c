@@ -125,10 +125,10 @@ static void log_vote(struct raft *r, const struct raft_message *m,
 
 void core_handle_vote(struct raft *r, const struct raft_message *m)
 {
-    /* This member can vote if it repeats its vote, if it has neither voted nor
-     * a leader in this term, or if the request is a pre-vote for a later term.
-     * Learners vote too, because the candidate may already know of their
-     * promotion. */
+    /* This member can vote in three cases: it repeats its vote; it has not
+     * voted and knows no leader in this term; or the request is a pre-vote for
+     * a later term. Learners vote too, because the candidate may already know
+     * of their promotion. */
     bool can_vote = r->vote == m->from ||
                     (r->vote == RAFT_NONE && r->leader == RAFT_NONE) ||
                     (m->type == RAFT_MSG_PRE_VOTE && m->term > r->term);
@@ -149,9 +149,9 @@ void core_handle_vote(struct raft *r, const struct raft_message *m)
         return;
     }
     log_vote(r, m, "cast", "for");
-    /* The response carries the request's term. This member's own term can be
-     * lower during a pre-vote, and the pre-candidate would drop such a
-     * response. */
+    /* The response carries the request's term. During a pre-vote, this member's
+     * term can be below the pre-candidate's, and the pre-candidate would drop a
+     * response with that term. */
     core_send(r, (struct raft_message){.type = response_to(m->type),
                                        .to = m->from,
                                        .term = m->term});

@@ -28,10 +28,10 @@ static void handle_rejection(struct raft *r, struct progress *pr,
                    .index;
     if (!progress_decrease(pr, m->index, next))
         return;
-    /* If `pr->next` did not decrease, the member has lost entries that it
-     * acknowledged. It would reject the same probe again, so the probe is not
-     * repeated at once. The next heartbeat response repeats it at the
-     * latest. */
+    /* If `pr->next` did not decrease, the member has rejected an index that it
+     * acknowledged. It may have lost entries and would then reject the same
+     * probe again, so the probe is not repeated at once. The next heartbeat
+     * response repeats it at the latest. */
     if (pr->state == RAFT_PROGRESS_PROBE && pr->next - 1 == m->index)
         return;
     char text[256];

@@ -93,8 +93,9 @@ void raft_lower_match(struct raft *r, uint64_t id, uint64_t index)
 
     if (raft_match(r, id) <= index)
         return;
-    /* Probing starts at the old position, because the log may be compacted at
-     * `index`. A rejection then moves it to the end of the member's log. */
+    /* Probing starts at the old `match`, because the leader's log may be
+     * compacted at `index`. If the member has fewer entries, its rejection
+     * reports where to continue. */
     if (pr->state == RAFT_PROGRESS_REPLICATE)
         progress_become_probe(pr);
     pr->match = index;

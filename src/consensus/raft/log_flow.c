@@ -27,8 +27,6 @@ void rlog_accept_unstable(struct rlog *log)
 {
     if (rlog_has_unstable(log))
         log->in_progress = rlog_last(log) + 1;
-    /* The snapshot is written by the same append as the entries that follow
-     * it. */
     if (log->snapshot != NULL)
         log->snapshot_in_progress = true;
 }

@@ -15,7 +15,7 @@ static bool increase_uncommitted(struct raft *r,
     uint64_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += entries[i].len;
-    /* A proposal of any size is accepted if no payload is uncommitted. Empty
+    /* A proposal of any size is accepted while `uncommitted_size` is 0. Empty
      * entries are always accepted. */
     uint64_t max = r->config.max_uncommitted_size;
     if (r->uncommitted_size > 0 && size > 0 && max > 0 &&

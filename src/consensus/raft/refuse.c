@@ -15,7 +15,7 @@
 #define TERMS_AHEAD_MAX (UINT64_C(1) << 40)
 /* Maximum bytes in a context. etcd's contexts have 8 bytes or are
  * "CampaignTransfer". A long one would be costly, because an etcd 3.6 leader
- * repeats a read's context in its heartbeats while that read waits. */
+ * repeats the context of the newest waiting read in its heartbeats. */
 #define CONTEXT_MAX 1024
 /* Maximum ids in a snapshot's configuration. Restoring one takes time that is
  * at least quadratic in their number. */
@@ -28,8 +28,8 @@ static bool is_from_leader(enum raft_message_type type)
            type == RAFT_MSG_READ_INDEX_RESP;
 }
 
-/* Returns true for types that members forward. A forwarded message keeps its
- * original `from`, even if it returns to that member. */
+/* Returns true for types that members forward. Such a message can arrive at the
+ * member that its `from` names. */
 static bool is_passed_on(enum raft_message_type type)
 {
     return type == RAFT_MSG_PROP || type == RAFT_MSG_READ_INDEX ||

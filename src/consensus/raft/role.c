@@ -126,8 +126,9 @@ void core_become_leader(struct raft *r)
 bool core_promotable(const struct raft *r)
 {
     const struct progress *pr = tracker_find(&r->trk, r->id);
-    /* While a snapshot is being installed or the caller replays, the state
-     * machine lacks entries that may no longer be in the log. */
+    /* A member does not campaign while a received snapshot is not yet on disk,
+     * or during a replay (raft_set_replaying), when its configuration may be
+     * outdated. */
     return pr != NULL && !pr->is_learner && r->log.snapshot == NULL &&
            !r->log.replaying;
 }

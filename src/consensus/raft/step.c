@@ -82,9 +82,9 @@ static void step_lower_term(struct raft *r, const struct raft_message *m)
 {
     if ((r->config.check_quorum || r->config.pre_vote) &&
         (m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_APP)) {
-        /* With check_quorum or pre-vote, this member's campaigns cannot make
-         * the leader of an older term step down. A response that carries the
-         * higher term does. */
+        /* With check_quorum or pre-vote, this member's campaigns may fail to
+         * make the leader of an older term step down. A response that carries
+         * the higher term does. */
         core_send(
             r, (struct raft_message){.type = RAFT_MSG_APP_RESP, .to = m->from});
     } else if (m->type == RAFT_MSG_PRE_VOTE) {

@@ -89,7 +89,7 @@ struct wal_reread {
     struct wal_source source;
     struct wal_reader reader;
     struct raft_entry
-        entry; /* the last one read; its reference is the reader's */
+        entry; /* the last one read; borrows the reader's window */
 };
 
 struct wal_reread *wal_reread_open(const struct wal_contents *contents)

@@ -8,8 +8,9 @@
 #define MARK_FRAME UINT64_C(0x8700000000000009)
 #define UNITS_MAX UINT64_C(0xffffff)
 
-/* The hash is nonlinear, so that marks that were moved by the same distance do
- * not decode to a common salt. */
+/* A value can hold a copy of a segment, whose marks are all displaced by the
+ * same distance. The hash is nonlinear, so that those marks do not decode to a
+ * common salt. */
 static uint32_t hash_mark(uint64_t offset, uint64_t units)
 {
     uint64_t x = (offset << 24 | units) * UINT64_C(0x9e3779b97f4a7c15);
