@@ -143,7 +143,7 @@ int site_check_unused(const struct site *site, struct errmsg *msg)
     return err < 0 ? err : settings_check_unused(site, msg);
 }
 
-/* The mode does not depend on the umask. */
+/* Each new directory gets mode 0755, whatever the umask. */
 int site_make_dirs(const char *path, struct errmsg *msg)
 {
     char *parent;
@@ -180,8 +180,10 @@ const struct passwd *site_service_user(const struct site *site)
     return site->has_service ? getpwnam(SERVICE_USER) : NULL;
 }
 
-/* A join that has failed leaves its claim. The operator may since have changed the
- * service's user ID, to match a shared backup directory. */
+/* A failed join leaves its claim, the secret with which this host can repeat
+ * the join. The claim changes owner with the directory, because the operator
+ * may since have changed the service's user ID to match a shared backup
+ * directory. */
 static int give_to_service(const struct site *site, const struct passwd *user,
                            struct errmsg *msg)
 {

@@ -1,6 +1,7 @@
-/* Implements "chorad cluster start", which lets every member run with the flags of a
- * founding member, even if it was added later. It executes the server, whose startup table
- * has the rules (RESIZE_ON in node/startup/decide.c). A variable selects them, because
+/* Implements "chorad cluster start", which lets every member run with the flags
+ * of a founding member, even if it was added later. It executes the server with
+ * the environment variable CONFIG_CLUSTER_START, which enables the RESIZE_ON
+ * rows in node/startup/decide.c. A flag could not do that, because
  * --config-file makes the server ignore flags. */
 #include "internal.h"
 

@@ -167,7 +167,7 @@ static char *missing_urls(const struct url_list *a, const struct url_list *b,
 }
 
 /* Uses etcd's messages, which name the missing URLs and the flag that lacks
- * them. The usual cause is one mistyped URL. */
+ * them. */
 static int report_mismatch(const struct config *config,
                            const struct url_list *initial, const char *why,
                            struct errmsg *msg)

@@ -67,9 +67,8 @@ static void settle_cluster(struct config *config, const struct config *defaults,
     if (used)
         config_note(config, LOG_INFO, "detected default host for advertise",
                     "host", default_host);
-    /* config_check_bootstrap reports parse errors before the first startup.
-     * Later startups do not need this setting and must not fail because of
-     * it. */
+    /* A parse error is ignored here, so that it does not stop a member that
+     * does not need this setting. config_check_bootstrap reports it. */
     (void)config_initial_parse(config->initial_cluster, &config->members,
                                &config->n_members, NULL);
 }

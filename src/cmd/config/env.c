@@ -169,8 +169,8 @@ static int read_entry(const char *entry, const bool *by_flag,
     name = mem_printf("%.*s", (int)(value - entry), entry);
     value++;
     ignored = flag != NULL ? env_ignored_because(flag, value, config) : NULL;
-    /* ETCD_VERSION is ignored, because it would make every startup print the
-     * version and exit. */
+    /* ETCD_VERSION is ignored, because --version is an action and not a
+     * setting. */
     if (flag != NULL && strcmp(flag->name, "version") == 0) {
         config_note(config, LOG_WARN, "cannot set special environment variable",
                     "variable", name);

@@ -111,10 +111,10 @@ static int set_gate(struct config_gates *gates, char *pair, struct errmsg *msg)
  * whole list is read. */
 static void cover_stage(struct config_gates *gates, enum config_gate all)
 {
-    /* A gate that is named explicitly keeps its value, wherever it is in the
-     * list. */
     if (!gates->given[all])
         return;
+    /* A gate that is named explicitly keeps its value, wherever it is in the
+     * list. */
     for (size_t i = 0; i < CONFIG_GATE_COUNT; i++) {
         if (i != CONFIG_GATE_AllAlpha && i != CONFIG_GATE_AllBeta &&
             !gates->given[i] &&
@@ -147,7 +147,7 @@ int gates_set(struct config_gates *gates, const char *text, struct errmsg *msg)
     return 0;
 }
 
-/* Dashboards that were made for etcd use this metric. */
+/* etcd exports a metric with the same name and labels. */
 void config_gates_metrics(const struct config_gates *gates)
 {
     for (size_t i = 0; i < CONFIG_GATE_COUNT; i++) {

@@ -29,10 +29,10 @@ static bool is_unused_default(const char *dir)
            !volume_is_named(CONFIG_IMAGE_DATA_DIR);
 }
 
-/* etcd's image runs in ETCD_WORKING_DIR, so a relative directory may refer to a
- * volume there. If the working directory is /, such a directory is resolved
- * against ETCD_WORKING_DIR. etcd's older images run in /, so a directory that
- * exists only under / is kept, unless it is this image's unused default. */
+/* etcd's image runs in ETCD_WORKING_DIR, so a relative `dir` may refer to a
+ * volume there. If this process runs in /, and ETCD_WORKING_DIR/dir is on a
+ * volume, that path is returned. But etcd's older images run in /, so `dir` is
+ * kept if it exists only under /, unless it is this image's unused default. */
 char *config_image_path(const char *dir)
 {
     struct data_path moved = data_path(ETCD_WORKING_DIR, dir);

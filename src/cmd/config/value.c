@@ -106,7 +106,8 @@ int value_int(const char *text, int64_t *out)
     return 0;
 }
 
-/* As in Go, "yes" and "on" are invalid. Only the YAML reader accepts them. */
+/* As in Go, "yes" and "on" are invalid. The YAML reader has its own words for
+ * booleans, which include those two. */
 int value_bool(const char *text, bool *out)
 {
     static const char *const yes[] = {"1", "t", "T", "TRUE", "true", "True"};

@@ -1,4 +1,5 @@
-/* Implements "chorad defrag", which compacts the store of a stopped member. */
+/* Implements "chorad defrag", which defragments the store of a stopped
+ * member. */
 #include "cmd/defrag.h"
 #include "cmd/offline.h"
 

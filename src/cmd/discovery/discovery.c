@@ -150,8 +150,9 @@ static int take_part(struct join *join, char **cluster, struct errmsg *msg)
     return err;
 }
 
-/* The token is one part of the registry's key paths, so it must not contain an
- * empty, "." or ".." component. */
+/* The token becomes part of the registry's keys. etcd builds those with
+ * path.Join, which removes empty, "." and ".." components, so a token with such
+ * a component would name other keys in etcd. */
 static int check_settings(const struct config *config, struct errmsg *msg)
 {
     char *path = mem_printf("/%s/", config->discovery.token);

@@ -84,8 +84,8 @@ static struct doctor_text describe_failure(const struct probe *probe)
 }
 
 /* Finds a probe that reaches the member, and tries its client URLs if there is
- * none. A password that was given for a TLS endpoint is never sent to an http
- * URL. */
+ * none. To protect a user's password, those with the scheme http are skipped,
+ * unless `first` uses http too. */
 static void reach_member(struct collector *c, const struct probe *first,
                          const Etcdserverpb__Member *listed,
                          struct doctor_member *member)

@@ -79,7 +79,8 @@ static bool is_etcd_directory(const char *data_dir)
     return file_exists(data_path(data_dir, DATA_ETCD_DB).text);
 }
 
-/* "chorad cluster" uses the system's paths, or DIR/data and DIR/cluster. */
+/* "chorad cluster" uses the system's paths or, with --dir DIR, DIR/data and
+ * DIR/cluster. */
 static bool is_managed_directory(const char *data_dir)
 {
     char *dir = file_is_same(data_dir, "/var/lib/chorad")

@@ -9,8 +9,8 @@
 
 #define SAMPLE_KEYS 256
 #define SAMPLE_PAGES_MAX 1024
-/* Before 3.7, etcd reads the values even for a keys_only request, so the number
- * of keys in a page depends on their average size. */
+/* Before 3.7, etcd reads the values even for a keys_only request. A page
+ * therefore lists only as many keys as take about this much of the database. */
 #define SAMPLE_PAGE_BYTES 16e6
 #define SAMPLE_PAGE_KEYS_MAX 10000
 

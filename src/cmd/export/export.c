@@ -48,8 +48,7 @@ static int append_image(void *arg, struct bytes bytes)
 {
     struct export *e = arg;
 
-    /* Pages arrive one at a time. They are buffered, because one write per page
-     * would dominate the run time. */
+    /* Small pieces of the image are buffered, to save system calls. */
     if (bytes.len > BUFFER_BYTES - e->filled) {
         int err = flush_image(e);
 

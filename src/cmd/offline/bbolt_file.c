@@ -68,8 +68,8 @@ static int sum_up(const struct bbolt_file *image, uint64_t len, EVP_MD_CTX *ctx,
 
 int bbolt_file_check_sum(const struct bbolt_file *image, struct errmsg *msg)
 {
-    /* The checksum was computed before the image was sent, so it also detects
-     * damage during the transfer. */
+    /* The server computed the checksum of the bytes that it sent, so the
+     * checksum also detects damage during the transfer. */
     uint64_t len = image->size - SUM_BYTES;
     uint8_t there[SUM_BYTES];
     uint8_t is[SUM_BYTES];

@@ -24,9 +24,11 @@ static int salvage_entry(struct wal_salvage *w, const struct raft_entry *entry)
     return replay_apply(w->replay, entry, w->msg);
 }
 
-/* Two clusters can have the same term at an index, and even the same IDs. Without both
- * identity files, as in chorad 0.1, only the member's ID can be compared. `log` is NULL
- * if the WAL is damaged. */
+/* Returns whether the WAL belongs to this database. A matching term does not
+ * prove that, because two clusters can have the same term at an index, and even
+ * the same IDs. If either identity file is missing, as in chorad 0.1, the only
+ * check is that the store lists the WAL's member. `log` is NULL if the WAL is
+ * damaged. */
 static bool is_own_wal(const struct wal_salvage *w,
                        const struct wal_contents *log)
 {
