@@ -35,8 +35,8 @@ static int decode_entry_record(const struct wal_reader *r, struct bytes data,
 }
 
 /* Decodes a hard state, and rejects an entry whose record type was corrupted.
- * An entry is either too long or lacks field 1, which is the hard state's
- * term. */
+ * An entry with a payload is too long for a hard state. The type of an empty
+ * normal entry is 0, and would decode as the term. */
 static int decode_state_record(const struct wal_reader *r, struct bytes data,
                                struct raft_hard_state *hs, struct errmsg *msg)
 {

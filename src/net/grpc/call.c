@@ -16,7 +16,7 @@
 /* ---- the pool -------------------------------------------------------- */
 
 /* Every request needs a call, so calls are pooled. This saves allocations, and
- * a reused call's arena keeps its first block. */
+ * a reused call's arena usually still has a block. */
 static struct call *pool_take(struct rpc_shard *shard)
 {
     struct call *call = shard->idle;
@@ -67,7 +67,7 @@ void rpc_call_close_pool(struct rpc_shard *shard)
 /* ---- deadlines ------------------------------------------------------- */
 
 /* Streams, and unary calls whose method has on_cancel, can stay open for long,
- * so only they get a deadline timer. Clients normally reset a call at its
+ * so deadline_watch sets a timer for them. Clients normally reset a call at its
  * deadline; the timer is for clients that have gone silent. */
 bool rpc_call_lasts(const struct rpc_method *method)
 {

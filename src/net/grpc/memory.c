@@ -27,9 +27,9 @@ static enum budget_kind kind_of_call(const struct call *call)
                : BUDGET_EXECUTING;
 }
 
-/* Returns the call's charge. A client may keep any number of ordinary watches
- * and lock waiters, so those are charged only for the bytes that it sent,
- * without CALL_BYTES. */
+/* Returns the call's charge. Calls that can stay open for long, such as watches
+ * and lock waiters, are not charged CALL_BYTES, so that a client can keep many
+ * of them. */
 static size_t bytes_of_call(const struct call *call)
 {
     const struct rpc_call *pub = &call->pub;

@@ -28,9 +28,9 @@ static uint32_t slot_hash(const struct slot *slot)
     return hash_add(h, slot->method->name, strlen(slot->method->name));
 }
 
-/* Each shard has its own table, so that counting a call touches no other
- * thread's memory. The table is at most a quarter full, so the search for an
- * unknown path ends quickly. */
+/* Each shard has its own slots, so that their counters need no lock. The hash
+ * table of their paths is at most a quarter full, so the search for an unknown
+ * path ends quickly. */
 void paths_open(struct rpc_shard *shard)
 {
     struct rpc_server *server = shard->server;
