@@ -43,8 +43,8 @@ static bool value_is(const struct http1_reader *r, const char *name,
            strspn(value + len, " \t") == strlen(value + len);
 }
 
-/* True if Transfer-Encoding is absent or exactly "chunked". Only then is the
- * end of the message unambiguous. */
+/* True if Transfer-Encoding is absent or exactly "chunked". With any other
+ * value, parsers may disagree about where the message ends. */
 static bool is_coding_known(const struct http1_reader *r)
 {
     size_t n = http1_count(r, "Transfer-Encoding");

@@ -110,8 +110,8 @@ static int on_begin_frame(nghttp2_session *ng, const nghttp2_frame_hd *hd,
         break;
     case NGHTTP2_PRIORITY:
         session_event(session, GUARD_PRIORITY);
-        /* nghttp2 does not validate PRIORITY frames, because it does not use
-         * them. */
+        /* nghttp2 does not check the stream ID, because it does not use
+         * PRIORITY frames. */
         if (hd->stream_id == 0)
             session_end(session, NGHTTP2_PROTOCOL_ERROR, "PRIORITY: stream 0");
         break;

@@ -31,9 +31,9 @@ nghttp2_option *greeting_option(void)
     /* rate_limit.c limits resets. Legitimate clients that cancel many calls at
      * once would exceed nghttp2's default limit. */
     nghttp2_option_set_stream_reset_rate_limit(option, 1 << 20, 1 << 20);
-    /* nghttp2 counts DATA for a stream that the server has reset as a "glitch".
-     * With the default limit, a client would be disconnected after 1,000
-     * refused puts. */
+    /* nghttp2 1.67 counts a DATA frame for a stream that the server has reset
+     * as a "glitch". Its default limit of 1,000 in a burst would disconnect a
+     * client whose puts are being refused. */
     if (nghttp2_option_set_glitch_rate_limit != NULL)
         nghttp2_option_set_glitch_rate_limit(option, 1 << 20, 1 << 20);
     /* Raise nghttp2's limit of 1,000 unsent PING and SETTINGS acknowledgements,

@@ -143,8 +143,8 @@ uint64_t listener_raise_fd_limit(void)
 
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
         return 0;
-    /* No member needs more than FD_LIMIT_MAX, and some systems have a hard
-     * limit of 2^30. */
+    /* Raise the soft limit to the hard limit, but not beyond FD_LIMIT_MAX. Some
+     * systems have a hard limit of 2^30, far more than a member needs. */
     want = limit.rlim_max > FD_LIMIT_MAX ? FD_LIMIT_MAX : limit.rlim_max;
     if (want > limit.rlim_cur) {
         struct rlimit raised = {.rlim_cur = want, .rlim_max = limit.rlim_max};

@@ -8,8 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* One set holds all of a member's listeners, because they pause together when
- * file descriptors run out. */
+/* The listeners of a set pause together when file descriptors run out. */
 struct listeners *listeners_open(const struct listener_config *config)
 {
     struct listeners *listeners = mem_zalloc(sizeof(*listeners));

@@ -119,8 +119,7 @@ int tls_make_auto(const char *dir, const struct tls_list *hosts, uint64_t years,
     err = file_make_dirs(dir, msg);
     if (err < 0)
         return err;
-    /* Loose permissions only cause a warning, because others may be meant to
-     * read the directory. */
+    /* As in etcd, a directory with loose permissions only causes a warning. */
     file_check_dir_mode(dir);
     place.cert = mem_printf("%s/cert.pem", dir);
     place.key = mem_printf("%s/key.pem", dir);

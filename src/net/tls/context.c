@@ -266,8 +266,8 @@ static int make_client_ctx(struct context *context, const struct pair *pair,
     if (ctx == NULL)
         return ERR_INVALID;
     context->client = ctx;
-    /* As between etcd members, outgoing sessions are not resumed, so each
-     * connection verifies the server's current certificate. */
+    /* As between etcd members, outgoing sessions are not resumed, so the
+     * server presents its current certificate on each connection. */
     (void)SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET);
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
     return pair->cert != NULL ? use_pair(ctx, pair, msg) : 0;

@@ -34,8 +34,8 @@ static void set_serial(X509 *cert)
     BIGNUM *number;
 
     random_bytes(bytes, sizeof(bytes));
-    /* The serial number must be positive (RFC 5280, 4.1.2.2). Setting the next
-     * bit gives all serial numbers the same length. */
+    /* Clear the top bit and set the next one, so that every serial number is
+     * positive (RFC 5280, 4.1.2.2) and takes SERIAL_BYTES bytes in DER. */
     bytes[0] = (bytes[0] & 0x7f) | 0x40;
     number = BN_bin2bn(bytes, sizeof(bytes), NULL);
     CHECK(number != NULL);
@@ -122,8 +122,8 @@ static bool is_valid_for(X509 *cert, const char *host)
     return is_valid;
 }
 
-/* Adds the hosts for which the certificate is not valid yet. Does not use
- * add_extension, whose syntax would split a host name at a comma. */
+/* Adds the hosts that the certificate's names do not already match. Does not
+ * use add_extension, whose syntax would split a host name at a comma. */
 static void add_hosts(X509 *cert, const struct tls_list *hosts)
 {
     GENERAL_NAMES *names =

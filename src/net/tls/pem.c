@@ -108,7 +108,8 @@ static int read_der_crls(struct bytes in, STACK_OF(X509_CRL) * out,
     return 0;
 }
 
-/* Certificates and keys may share the file. Any other block must be a CRL. */
+/* Certificates, private keys and key parameters may share the file. Any other
+ * block must be a CRL. */
 static int read_pem_crls(struct pem_reader *reader, STACK_OF(X509_CRL) * out,
                          struct errmsg *msg)
 {
@@ -129,7 +130,8 @@ static int read_pem_crls(struct pem_reader *reader, STACK_OF(X509_CRL) * out,
     }
 }
 
-/* Accepts DER and PEM, because CAs publish both. etcd reads only DER. */
+/* Accepts DER and PEM, because CAs publish both. etcd 3.6 and 3.7 read only
+ * DER. */
 int pem_read_crls(struct pem_file file, STACK_OF(X509_CRL) * out,
                   struct errmsg *msg)
 {
