@@ -1,5 +1,5 @@
-/* Implements the node's public functions by delegating each to its
- * submodule. */
+/* Implements the node's accessors, and the public functions that delegate to
+ * one of its submodules. */
 #include "internal.h"
 
 #include "node/backup_request.h"

@@ -306,8 +306,9 @@ static void socket_input(void *state, const uint8_t *data, size_t len)
 }
 
 /* Sends queued frames, and also resets the FRAMES_A_TURN quota for input
- * (receive.c). This function is not called while the socket is blocked, so the
- * server soon stops reading from a client that does not read. */
+ * (receive.c). No new call of this function is scheduled while the socket is
+ * blocked, so the server soon stops reading from a client that does not
+ * read. */
 static bool socket_output(void *state)
 {
     struct websocket *ws = state;

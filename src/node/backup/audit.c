@@ -8,7 +8,7 @@
 
 #include <inttypes.h>
 
-/* A manifest that cannot be read this often in a row counts as damaged. */
+/* A manifest counts as damaged after this many I/O errors in a row. */
 #define MANIFEST_ATTEMPTS 3
 /* The log job is stale once this member's leadership was last confirmed this
  * long ago. That is too short for a successor to take a base and prune its own

@@ -15,9 +15,9 @@
  * so a follower polls at this interval until the state is ok. */
 #define UNSETTLED_POLL_NS (500 * NS_PER_MS)
 
-/* Takes the history id from the leader's status. Members otherwise exchange it
- * only in the headers of new peer requests, and this member needs it at once if
- * it becomes leader. */
+/* Takes the history id from the leader's status. A peer stream that is already
+ * open does not carry a changed id, and this member needs the id at once if it
+ * becomes leader. */
 static void adopt_leader_history(struct uploader *u,
                                  const struct backup_status *backup)
 {

@@ -76,8 +76,8 @@ static void confirm_leadership(struct uploader *u,
 
 /* Called after a join that found no base. A successor that was elected before
  * this member's first segment arrived may have started the log at a higher
- * index, which would leave a hole after this member's base. The barrier proves
- * that there is no such successor. */
+ * index, which would leave a hole after this member's base. The base therefore
+ * waits until a barrier has shown whether this member still leads. */
 static void on_first_segment_confirmed(struct node_barrier *barrier)
 {
     struct uploader *u = container_of(barrier, struct uploader, confirmation);
@@ -101,8 +101,8 @@ static void on_leadership_confirmed(struct node_barrier *barrier)
     if (barrier->err < 0 || !view.leads || view.term != u->planner.term ||
         view.history != u->log.history)
         return;
-    /* A former leader may have shipped entries beyond the job's last one. They
-     * are no conflict if this member has applied that index by now. */
+    /* A former leader may have shipped entries after the job's `commit`. They
+     * are no conflict if this member has applied all of them by now. */
     if (u->log.conflict_ahead > view.applied) {
         u->log.confirmed_from = u->log.conflict_from;
         u->conflict = u->log.thread.msg;
@@ -111,9 +111,8 @@ static void on_leadership_confirmed(struct node_barrier *barrier)
 }
 
 /* Starts a new history, once the conflict marker is stored. If this member has
- * lost its leadership meanwhile, the next leader stays in the old history until
- * the clone writes another segment. Until then, the marker keeps a restore from
- * choosing that history by itself. */
+ * lost its leadership meanwhile, the next leader may stay in the old history.
+ * The marker then keeps a restore from choosing that history by itself. */
 static void leave_history(struct uploader *u, uint64_t now_ns)
 {
     struct planner_view view = uploader_view(u, now_ns);

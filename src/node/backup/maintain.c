@@ -5,8 +5,9 @@
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 
-/* Unfinished uploads of this age are aborted. No member is still writing them,
- * because a leader cancels its base as soon as it loses its leadership. */
+/* Unfinished uploads of this age are aborted. A former leader does not need its
+ * upload, because it cancels its base when it notices the loss of
+ * leadership. */
 #define ABANDONED_UPLOAD_S 600
 
 /* Hashes the live store, for verification to compare with the replayed store.

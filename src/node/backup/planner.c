@@ -98,8 +98,9 @@ static bool is_base_due(const struct planner *p,
 }
 
 /* A check is due at the start of a pause in the writes, if a segment was
- * shipped without one, and again at the end of the pause. A check also precedes
- * each base, so that a base never enters a clone's history. */
+ * shipped without one, and again at the end of the pause. Unchecked segments
+ * are also checked before a base, so that a conflict with a clone is found
+ * first. */
 static bool is_check_due(const struct planner *p,
                          const struct planner_view *view)
 {

@@ -124,7 +124,8 @@ static bool on_backup_response(struct forward *forward, unsigned status,
     return true;
 }
 
-/* Protobuf merges concatenated messages, so the leader's fields follow this member's. */
+/* Writes this member's fields to the response. The leader's fields are appended
+ * later: protobuf merges concatenated messages. */
 void backup_request_send(struct members *members, struct uploader *uploader,
                          struct node_backup_request *request)
 {

@@ -123,7 +123,7 @@ static int put_log_object(struct log_job *job, struct backup_envelope *envelope,
     return 0;
 }
 
-/* Records all applied entries that are not shipped as a gap. The base that
+/* Records a gap for all applied entries that are not shipped yet. The base that
  * follows covers them. */
 static int record_gap(struct log_job *job, struct errmsg *msg)
 {

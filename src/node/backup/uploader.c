@@ -13,7 +13,8 @@
 
 /* At shutdown, pending entries are shipped for this long. */
 #define FLUSH_MS 3000
-/* A failed request is retried for this long before the job fails and is reported. */
+/* An S3 request with a transient error is retried for this long before the job
+ * fails. */
 #define RETRY_MS 10000
 
 int uploader_open_target(const struct node_backup_config *config,

@@ -55,7 +55,8 @@ static bool window_is_closing(const struct engine *engine)
 }
 
 /* A former leader that has handed over because of a stall counts as blocked at
- * once, because it receives no further entries until its sync ends. */
+ * once. Either its store's backlog blocks its proposals, or it cannot
+ * acknowledge the new leader's first append until its sync ends. */
 static bool disk_blocks_follower(const struct engine *engine)
 {
     if (engine->role == RAFT_LEADER)

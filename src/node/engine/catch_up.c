@@ -2,9 +2,9 @@
  * writes that it has missed much faster than clients made them, so the limits of a running
  * member (chorad/write_limits.h) would let a restart need more memory than the run did.
  *
- * The follower drops appends while its backlog is too large. The backlog includes only what
- * this member can apply and flush by itself. It therefore shrinks without further appends,
- * and a quorum that needs this member waits for no more than its disk. */
+ * The follower drops appends while its backlog is too large, but only as long as it has
+ * entries to apply or writes to flush. The dropping therefore ends without further appends,
+ * and a quorum that needs this member waits only for that work. */
 #include "internal.h"
 
 #include "chorad/base/rare.h"

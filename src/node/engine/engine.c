@@ -189,7 +189,8 @@ static void engine_tick(uv_timer_t *timer)
  * counter that carries into the time. Ids do not repeat after a restart unless
  * the member averaged over 256 ids per millisecond (source: etcd's idutil). The
  * counter starts at a random value, so that two clusters that are founded at
- * the same moment rarely derive the same history id. */
+ * the same moment rarely derive the same history id from their first
+ * requests. */
 static void start_ids(struct engine *engine)
 {
     uint64_t ms = clock_wall_ns() / NS_PER_MS;

@@ -54,7 +54,7 @@ void engine_propose_in_term(struct engine *engine, struct node_request *request,
     queue_request(engine, request);
 }
 
-/* While the only member syncs its WAL, a new request can only wait, so the end
+/* While the only member syncs its WAL, new requests can only wait, so the end
  * of the sync wakes the loop once for all of them. With other members, requests
  * are taken immediately, so that their replication can start. */
 void engine_set_batching(struct engine *engine)
@@ -361,8 +361,7 @@ void engine_take_requests(struct engine *engine)
     }
     if (first == NULL)
         return;
-    /* Never overtake held requests: one caller's requests must be applied in
-     * the order of submission. */
+    /* New requests wait behind held ones, to keep the order of submission. */
     if (engine->proposals.held != NULL || !may_propose(engine))
         hold_behind(engine, first, last);
     else
@@ -485,8 +484,8 @@ static void expire_held(struct engine *engine, uint64_t now_ns)
     }
 }
 
-/* Expires the requests that are still queued. engine_take_requests is not
- * called while committed entries wait to be applied. */
+/* Expires the requests that are still queued. engine_turn does not take them
+ * while committed entries wait to be applied. */
 static void expire_queued(struct engine *engine, uint64_t now_ns)
 {
     struct proposals *proposals = &engine->proposals;
@@ -549,8 +548,8 @@ struct node_request *engine_waiting(const struct engine *engine,
 void engine_respond_later(struct engine *engine, struct node_request *request,
                           struct buf *body)
 {
-    /* Invariant 1 of engine.h: a request succeeds only while the pump applies
-     * its entry. */
+    /* Invariant 1 of engine.h: a request may succeed only once the pump has
+     * applied its entry. */
     CHECK(engine->pumping);
     waiting_remove(&engine->proposals.waiting, request);
     drop_entry(request);

@@ -59,7 +59,8 @@ static bool only_commit(const struct raft_append *append)
            !append->must_sync;
 }
 
-/* Appends in constant time, because thousands may arrive during one slow sync. */
+/* Takes constant time, because thousands of commit-only appends may arrive
+ * during one slow sync. */
 static void add_coalesced_append(struct append **first,
                                  struct append *coalesced)
 {
@@ -377,8 +378,8 @@ static void carry_out_update(struct engine *engine, struct raft_update *update)
     for (size_t i = 0; i < update->message_count; i++)
         engine_write_report(engine, &update->messages[i]);
     /* A leader sends its entries while it writes them (Raft dissertation,
-     * 10.2.1). A follower's acknowledgements are not among these messages: Raft
-     * releases them only after their append is done. */
+     * 10.2.1). A follower's acknowledgement is in a later update than its
+     * append: Raft releases it only after the append is done. */
     if (update->message_count > 0)
         engine->hooks->send(engine->arg, update->messages,
                             update->message_count);
@@ -467,7 +468,8 @@ void engine_pump(struct engine *engine)
         if (update.has_soft_state)
             engine_follow_leader(engine);
     }
-    /* This follows the updates, because one with a snapshot ends the replay. */
+    /* The replay continues after the updates, because an update with a snapshot
+     * ends it. */
     more |= engine_continue_replay(engine);
     engine_continue_catch_up(engine);
     publish_status(engine);
