@@ -173,8 +173,8 @@ static void check_leader(struct engine *engine)
 
 /* ---- measuring ---- */
 
-/* Followers with hung disks still respond to heartbeats, so only the commit index shows
- * that no quorum can write. */
+/* chorad followers with hung disks still respond to heartbeats, so the commit
+ * index is what shows that no quorum can write. */
 static uint64_t commit_stall_ns(struct engine *engine, uint64_t now_ns)
 {
     struct stall *stall = &engine->stall;

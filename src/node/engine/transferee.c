@@ -12,8 +12,8 @@
  * because the two counts are then equal.
  *
  * A *failure* is a transfer that the voter did not complete, or a leadership that it lost
- * without a transfer. Each doubles its waiting time. Every member counts the failures, so
- * the next leader knows them too. */
+ * without a transfer. Each doubles its waiting time. Followers also count the failures
+ * that they see, because one of them will be the next leader. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -22,7 +22,8 @@
 /* The waiting time without failures, in election timeouts. */
 #define STABLE_TIMEOUTS 5
 #define FAILURES_MAX 6
-/* Failures are forgotten after twice the longest waiting time without another. */
+/* A voter's failures are forgotten this many election timeouts after its last
+ * one. That is twice the longest waiting time. */
 #define FORGET_TIMEOUTS (2U * STABLE_TIMEOUTS << FAILURES_MAX)
 /* A shortfall is confirmed after this many election timeouts. By then, running voters have
  * dialed a restarted one, and a voter that hangs counts as silent. */
@@ -97,7 +98,8 @@ static void count_leader_failure(struct engine *engine, uint64_t now_ns)
     voter->failed_ns = voter->unstable_ns = now_ns;
 }
 
-/* Only a leader receives reports, so the silence counts from its election. */
+/* Only a leader receives heartbeat responses, so a voter's silence begins no
+ * earlier than this member's election. */
 static bool is_silent(const struct engine *engine, uint64_t id, uint64_t now_ns)
 {
     uint64_t limit_ns = engine_election_ns(engine);

@@ -1,15 +1,13 @@
 /* Wakes the loop from other threads. A pass is one call of the `turn` callback.
  *
- *            other thread: wake_up            loop: before it polls
- *   AWAKE  ------------------------> PENDING
- *   AWAKE  <------------------------------------------ a pass begins
- *   AWAKE  -----------------------------------------> ASLEEP
- *   ASLEEP ---- writes the eventfd -> PENDING
+ *   event                      change of state
+ *   wake_up                    any -> PENDING; writes the eventfd if ASLEEP
+ *   a pass begins              any -> AWAKE
+ *   the loop is about to poll  AWAKE -> ASLEEP; if PENDING, a pass begins
  *
- * uv_async_send writes even while the loop is awake, and a thread that is
- * preempted before that call returns keeps the loop spinning on another core.
- * wake_up writes only if the loop is asleep. A busy loop checks the state again
- * before it sleeps. */
+ * uv_async_send is not used, because it writes even while the loop is awake.
+ * In libuv 1.44, a thread that is preempted within that call also keeps the
+ * loop spinning on another core. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -19,7 +17,7 @@
 
 enum { AWAKE, PENDING, ASLEEP };
 
-/* The maximum number of consecutive passes before the loop polls its
+/* before_poll runs at most this many passes, and then lets the loop poll its
  * descriptors and timers. */
 #define TURNS_MAX 4
 

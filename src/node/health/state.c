@@ -17,13 +17,13 @@ static const char *decide_health_error(const struct health_facts *facts)
         return "RAFT NO LEADER";
     if (blocks_writes(facts))
         return "WRITES STALLED";
-    /* etcd does not respond on its client port until it is ready, so its
-     * /health never succeeds before then either. */
+    /* etcd does not serve /health on its client port until it is ready
+     * either. */
     return facts->is_published ? NULL : "NOT READY";
 }
 
-/* A listener mismatch harms no client. It fails only /readyz, to stop a rolling restart
- * before the next member becomes unreachable too. */
+/* A member with a listener mismatch still serves clients. /readyz fails, to
+ * stop a rolling restart before the next member becomes unreachable too. */
 static const char *decide_ready_error(const struct health_facts *facts)
 {
     if (facts->listener_mismatch != NULL)

@@ -186,7 +186,8 @@ static int take_if_newer(struct import *t, const struct found *found,
     err = import_db_open(&t->db, t->config, found->own, &t->log, msg);
     if (err < 0)
         return err;
-    /* A running member accepts its leader's snapshot at any size. */
+    /* A leader's snapshot that replaces an existing store is not checked
+     * against the quota (0), as in a running member. */
     return import_database(
         t, found->store && t->db.received ? 0 : t->config->quota_bytes, msg);
 }

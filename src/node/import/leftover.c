@@ -1,14 +1,15 @@
 /* Handles member/snap/db beside a store. The file is one of these:
  *
- *   etcd's own  It was imported, and etcd may have continued it since. It is kept for etcd
- *               while that can reopen the directory (frozen.c), and then becomes db.stale.
+ *   etcd's own  It was imported, and etcd may have continued it since. It is kept
+ *               (frozen.c) while etcd can reopen the directory, and then becomes db.stale.
  *   empty       etcd and etcdutl create one if there is none. It is removed.
  *   foreign     A saved snapshot, or a database that is older than the imported one or,
  *               if there is none, than the store. An operator may have copied it there
  *               to restore it. Startup fails, and the file is never touched.
  *
- * Any other file counts as etcd's own, with a warning: its note may be lost, or an etcd
- * before 3.7 may have created it in a failed startup. */
+ * import.c also refuses a database that is ahead of both the store and the WAL. Any other
+ * file counts as etcd's own, with a warning: the note (note.c) may be lost, or an etcd
+ * before 3.7 may have created the file in a failed startup. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -78,9 +79,9 @@ bool leftover_is_foreign(const struct leftover *db)
             (db->is_readable && db->info.index < db->note.index));
 }
 
-/* A startup that writes member/snap/README also writes a note for any database
- * that is there. A database beside the README but without a note has therefore
- * appeared since. */
+/* A startup that writes member/snap/README also writes a note if a readable,
+ * nonempty database is there. Such a database beside the README but without a
+ * note has therefore appeared since. */
 bool leftover_is_copied_back(const char *data_dir, const struct leftover *db,
                              uint64_t store_index)
 {
@@ -211,7 +212,7 @@ void import_retire(const char *data_dir, uint64_t wal_start)
 
     if (err == 0 && db.is_empty) {
         err = remove_empty_leftover(data_dir, &db, &msg);
-        /* The imported database may be hidden beside it. */
+        /* The imported database may still be there, as db.frozen. */
         if (err == 0)
             err = leftover_read(data_dir, &db, &msg);
     }

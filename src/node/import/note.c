@@ -1,7 +1,8 @@
 /* Records which etcd database belongs to an imported directory: in
  * README.chorad for operators, and in member/imported (the note) for the next
- * startup. Earlier releases wrote only README.chorad, so the index follows
- * INDEX_PHRASE in both files, until the database is renamed to db.stale. */
+ * startup. Until the database is renamed to db.stale, both files give its last
+ * applied index after INDEX_PHRASE. README.chorad can therefore stand in for
+ * the note, which earlier releases did not write. */
 #include "internal.h"
 
 #include "chorad/base/file.h"

@@ -38,8 +38,8 @@ static int read_envelope(struct bytes file, struct bytes *data)
         else if (f.number == 2 && f.wire == PB_LEN)
             *data = f.bytes;
     }
-    /* A file that a crash has truncated already has its final name, so the
-     * content must be checked. */
+    /* etcd writes the file under its final name, so a crash can leave it
+     * truncated. */
     return err < 0 || data->len == 0 || crc != crc32c(0, data->data, data->len)
                ? ERR_CORRUPT
                : 0;

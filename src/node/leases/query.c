@@ -111,7 +111,6 @@ static int read_lease_info(struct node_lease_query *query, struct bytes body)
         return ERR_MALFORMED;
     query->ttl_s = info->ttl;
     query->granted_s = info->grantedttl;
-    /* The body is borrowed, so the keys are copied to the query's arena. */
     query->key_count = info->n_keys;
     query->key_list =
         arena_alloc(query->arena, (info->n_keys + 1) * sizeof(struct bytes));

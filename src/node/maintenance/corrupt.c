@@ -15,7 +15,7 @@
 #include <stdlib.h>
 
 #define HASHES_MAX 10
-/* The pause between two checks of a suspected member, in election timeouts. */
+/* The interval between checks of a suspected member, in election timeouts. */
 #define OWN_CHECK_ELECTIONS 15
 
 struct corrupt_check {
@@ -321,8 +321,7 @@ static void all_responded(struct ask_all *ask)
 
 /* ---- scheduling ---- */
 
-/* The first call only starts the interval, because a member is busy right after
- * startup. */
+/* The first call only starts the interval. */
 static bool is_due(uint64_t *due_ns, uint64_t every_ns, uint64_t now_ns)
 {
     bool due = *due_ns != 0 && *due_ns <= now_ns;

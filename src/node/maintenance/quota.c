@@ -1,9 +1,9 @@
-/* Raises NOSPACE, but only if the cluster is full. A member's own store can also reach
+/* Raises NOSPACE when the cluster is full. A member's own store can also reach
  * the quota through a local fault, such as damage or a hung disk that stops its
  * compactions. The member therefore first asks the other voters for their sizes.
  *
- *   a write does not fit -> poll the voters -> quota_decide -> continue, exit or
- *                                                              propose the alarm */
+ *   a write does not fit -> poll the voters -> quota_decide -> continue, refuse, exit
+ *                                                              or propose the alarm */
 #include "internal.h"
 
 #include "quota_policy.h"
@@ -15,7 +15,8 @@
 #include "raft_internal.pb-c.h"
 
 #define SIZE_POLL_TIMEOUT_MS 2000
-/* How long applied writes rely on a verdict that the quorum has free space. */
+/* For this long after a verdict that the quorum has free space, applied writes
+ * that fit into that space start no new poll. */
 #define VERDICT_NS NS_PER_S
 #define WARN_EVERY_NS (60 * NS_PER_S)
 
@@ -244,7 +245,8 @@ static void join_quota_round(struct maintenance *maintenance, uint64_t cost,
 
 void maintenance_note_over_quota(struct maintenance *maintenance, uint64_t cost)
 {
-    /* A joining member exits instead of raising the alarm (quota_join.c). */
+    /* A joining member raises no alarm here. It checks its quota once it has
+     * caught up (quota_join.c). */
     if (!domain_is_joining(maintenance->domain))
         join_quota_round(maintenance, cost, NULL);
 }

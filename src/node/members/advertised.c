@@ -1,6 +1,6 @@
 /* Warns if this member advertises other peer URLs than the registered ones.
  *
- * The result is only advice, for the server log and for doctor, so it may rest on DNS.
+ * The result only goes to the server log, the status and a metric, so it may rest on DNS.
  * The rules that fence a copy (own_url.c, processes.c) do not use it. */
 #include "internal.h"
 

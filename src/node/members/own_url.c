@@ -1,17 +1,18 @@
 /* Keeps this process out of Raft if it is a copy of a running member.
  *
- * Peers refuse a copy (processes.c), but etcd and older members do not. A process therefore
- * asks its own registered peer URLs which process runs there, before it dials a stream or
- * sends a message. If none responds, it continues, and asks again once per election timeout.
+ * Peers refuse a copy (processes.c), but etcd and older members do not. A process that
+ * starts with data therefore asks its own registered peer URLs which process runs there,
+ * before it dials a stream or sends a message. If none responds, it continues, and asks
+ * again after an election timeout.
  *
  * Peers dial only registered URLs. A stream that one of them opens therefore outweighs all
  * other evidence, which may rest on an outdated membership or on another view of the network.
  *
- * A process whose startup has ignored --force-new-cluster continues only after
- * it has responded at its own URL or a peer has dialed it, unless it has been
- * the only member. All members may be waiting for that, in a network in which
- * none can reach its own URL. Such a process opens no streams, so it dials its
- * peers with MEMBERS_DIALED_PATH instead. */
+ * A process whose startup has ignored --force-new-cluster continues only after it has
+ * responded at its own URL or a peer has dialed it, unless it has been the only member.
+ * It opens no streams until then. If no member can reach its own URL, all of them could
+ * wait for each other. Such a process therefore dials its peers with a request for
+ * MEMBERS_DIALED_PATH. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

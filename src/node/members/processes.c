@@ -89,7 +89,8 @@ uint64_t members_read_process(const struct members *members, uint64_t id,
     directory = strtoull(at, &at, 16);
     if (known != 0 && directory != known)
         return 0;
-    /* Nor is the member from which a recovered or forced cluster was copied. */
+    /* A process with another history is not the original either. It may be the
+     * member from which a recovered or forced cluster was copied. */
     history = strtoull(at, &at, 16);
     if (history != 0 && members->identity.history != 0 &&
         history != members->identity.history)
@@ -188,8 +189,9 @@ static bool is_process_silent(const struct peer_process *peer)
                members_process_timeout_ms(peer->members) * NS_PER_MS;
 }
 
-/* etcd and older members have no process id, and do not know the path. A connection that
- * works although no process has been accepted shows that the URL still leads to the member. */
+/* etcd and older members have no process id, and respond to
+ * MEMBERS_PROCESS_PATH with 404. If the member is connected although no process
+ * has been accepted, the URL is taken to lead to such a member. */
 static bool is_older_process_at_url(const struct peer_process *peer,
                                     unsigned status)
 {
