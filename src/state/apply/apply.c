@@ -195,8 +195,8 @@ static int apply_request(struct apply_context *ctx)
     void *req;
     int err = request_find(entry, &found);
 
-    /* An entry was either encoded by this member or validated by
-     * request_check_entry, so a malformed one means a damaged log. */
+    /* request_check_entry rejects malformed entries from peers, so a malformed
+     * entry here means a damaged log. */
     if (err < 0)
         return ERR_CORRUPT;
     /* v2 requests occur in logs that etcd 3.5 or earlier has written. */

@@ -88,8 +88,8 @@ static void reverse(struct auth_permission *a, size_t from, size_t to)
         swap_perms(a, from, --to);
 }
 
-/* Returns true if the range ends up sorted. In a long range, it first moves a
- * few out-of-order elements into place. */
+/* Returns true if it finds the range sorted. In a long range, it corrects up to
+ * NEIGHBOURS_MAX out-of-order pairs before it gives up. */
 static bool repair_order(struct auth_permission *a, size_t from, size_t to)
 {
     size_t i = from + 1;

@@ -77,8 +77,9 @@ static void drop_role(struct user *user, struct bytes role)
 
 /* ---- passwords ---- */
 
-/* Only logs from etcd before 3.5 contain cleartext passwords. Hashing one here
- * blocks the loop and gives each member a different hash, as it did in etcd. */
+/* Entries from etcd before 3.5 have a cleartext password instead of a hash.
+ * Hashing it here blocks the loop and, as in etcd, gives each member a
+ * different hash. */
 static int hash_of_password(const struct auth *auth,
                             struct auth_password password, struct buf *out)
 {

@@ -67,8 +67,7 @@ void members_remove(struct cluster *cluster, uint64_t id)
                 sizeof(*member));
 }
 
-/* Removed ids are kept forever, so that a removed member cannot return with its
- * old id. */
+/* Records the id, so that the removed member cannot return with it. */
 void removed_add(struct cluster *cluster, uint64_t id)
 {
     size_t at = 0;

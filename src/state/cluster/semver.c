@@ -95,7 +95,7 @@ bool cluster_decide_version(const struct cluster_version_view *view,
     struct cluster_semver now;
 
     /* The first cluster version is set without waiting for unreachable members.
-     * If any member's version is unknown, it is CLUSTER_MIN_VERSION. */
+     * CLUSTER_MIN_VERSION is used if any member's version is unknown. */
     if (view->cluster == NULL || cluster_semver_read(view->cluster, &now) < 0) {
         if (view->lowest != NULL)
             *out = to_minor(*view->lowest);

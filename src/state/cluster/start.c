@@ -85,8 +85,8 @@ static const struct cluster_member *counterpart(const struct cluster_list *list,
     return found;
 }
 
-/* Appends the member in the syntax of --initial-cluster. An added member has no
- * name before its first start. */
+/* Appends the member in the syntax of --initial-cluster. After MemberAdd, a
+ * member has no name until its first start. */
 static void print_difference(struct buf *out, const char *verb,
                              const struct cluster_member *m)
 {

@@ -93,9 +93,8 @@ void vacancy_open(struct cluster *cluster, const struct cluster_member *member)
 {
     char *json;
 
-    /* If a vacancy exists, the member is a learner that is removed before its
-     * rejoin has finished. Keep the earlier vacancy, which records whether the
-     * original member was a voter. */
+    /* A learner can be removed before its rejoin has finished. Keep the earlier
+     * vacancy, which records whether the original member was a voter. */
     if (vacancy_at(cluster, member->peer_urls) != NULL)
         return;
     json = cluster_member_json(member);

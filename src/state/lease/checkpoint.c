@@ -19,7 +19,7 @@ static int64_t left_s(const struct lease *lease)
 void checkpoint_schedule(struct lessor *lessor, struct lease *lease,
                          uint64_t now_ns)
 {
-    /* A lease gets no further checkpoint once its TTL, or the remaining TTL in
+    /* No checkpoint is scheduled while the lease's TTL, or the remaining TTL in
      * its last checkpoint, is at most one interval. */
     if (lessor->checkpointing && left_s(lease) > INTERVAL_S)
         heap_set(&lessor->checkpoints, &lease->checkpoint,

@@ -365,8 +365,7 @@ void lessor_await_cancel(struct lessor *lessor, int64_t id, void *arg)
     }
 }
 
-/* A proposed revocation can be lost, so it is retried after the same delay as
- * in etcd. */
+/* A proposed revocation can be lost, so it is retried after this delay. */
 #define REVOKE_RETRY_NS (3 * NS_PER_S)
 
 void lessor_expire_until(struct lessor *lessor, uint64_t horizon_ns)

@@ -5,7 +5,7 @@
 #include "chorad/base/metrics.h"
 #include <stdlib.h>
 
-/* From this file size on, the store verifies its pages in the background. A
+/* From this file size on, the store may verify its pages in the background. A
  * smaller file is verified quickly at startup, so that no compaction has to
  * wait for the check. */
 #define CHECK_LATER_BYTES ((uint64_t)32 << 20)
@@ -280,8 +280,8 @@ void domain_swap(struct domain *domain, struct domain *aside)
     /* Renewals that wait in the old lessor for a revocation get ERR_NOT_LEADER,
      * because that lessor will apply no more entries. */
     lessor_demote(lessor);
-    /* Swaps the store and its index under one lock, so that readers never see
-     * one without the other. */
+    /* Swaps both the store and its index, under one lock, so that a reader of
+     * the new index also reads the new store. */
     mvcc_swap(domain->mvcc, aside->mvcc, aside->store);
     domain->lessor = aside->lessor;
     aside->lessor = lessor;

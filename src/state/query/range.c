@@ -227,7 +227,7 @@ bool range_in_key_order(const Etcdserverpb__RangeRequest *req)
     if (range_has_filters(req))
         return false;
     /* A sort target other than the key always needs sorting. Without a sort
-     * order, it is sorted in ascending order. */
+     * order, the kvs are sorted in ascending order. */
     return by_key &&
            req->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
 }
