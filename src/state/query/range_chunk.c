@@ -66,8 +66,8 @@ int query_range_chunk(struct mvcc_reader *reader,
     range.rev = chunk->rev;
     range.limit = chunk->limit;
     /* Only the last chunk reports the count, so the others stop counting after
-     * one key more than the limit. Keys at a past revision may have to be
-     * counted one by one. */
+     * one key more than the limit. A full count can be slow: at a past
+     * revision, it may have to scan every key. */
     if (!chunk->is_last && !req->count_only)
         range.enough = chunk->limit + 1;
     chunk->sent = 0;

@@ -81,7 +81,7 @@ static int compare_sorted(const void *pa, const void *pb, void *arg)
 }
 
 /* Must not be called from an mvcc visitor, because a suspended fiber must not
- * hold a store reader. */
+ * keep a read transaction of the store open. */
 static int compare_and_yield(const void *a, const void *b, void *arg)
 {
     fiber_spend(1);

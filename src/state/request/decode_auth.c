@@ -25,7 +25,7 @@ enum slot {
 
 struct shape {
     uint32_t kind;
-    enum slot fields[FIELDS]; /* number 1 first (proto/rpc_auth.proto) */
+    enum slot fields[FIELDS]; /* indexed by protobuf field number - 1 */
 };
 
 static const struct shape shapes[] = {

@@ -96,8 +96,9 @@ int request_permit_lease(struct auth *auth, const struct lessor *lessor,
      * it needs write permission. Root needs no check. */
     if (id == 0 || lessor == NULL || auth_may_manage(auth, who) == 0)
         return 0;
-    /* A user with an outdated auth revision bypasses the cache, so that the
-     * check fails at the first key. */
+    /* lessor_permit_keys skips keys that have already passed. Avoid it if
+     * the user's auth revision is outdated, so that the check fails at the
+     * first key. */
     if (write && who->rev >= rev)
         err =
             lessor_permit_keys(lessor, id, auth_name(who), rev, permit_key, &p);

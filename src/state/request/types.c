@@ -1,5 +1,5 @@
-/* Lists the request types that the Raft log may contain, and how to decode
- * each. */
+/* Lists the v3 request types that chorad applies from the Raft log, and how to
+ * decode each. */
 #include "chorad/request.h"
 
 #include "chorad/codec.h"
@@ -25,7 +25,7 @@ const struct request_type request_types[REQUEST_TYPES] = {
     {REQUEST_AUTH_ENABLE, "AuthEnable", NULL},
     {REQUEST_AUTH_DISABLE, "AuthDisable", NULL},
     {REQUEST_AUTHENTICATE, "Authenticate", NULL},
-    /* etcd's metrics label this type "unknown". */
+    /* etcd's apply duration metric labels this type "unknown". */
     {REQUEST_AUTH_STATUS, "unknown", NULL},
     {REQUEST_USER_ADD, "AuthUserAdd", NULL},
     {REQUEST_USER_DELETE, "AuthUserDelete", NULL},

@@ -29,8 +29,6 @@ size_t request_wrapped_size(const struct request_stamp *stamp,
 struct shared *request_wrap(const struct request_stamp *stamp,
                             enum request_kind kind, struct bytes request)
 {
-    /* Raft, the WAL and apply share this buffer, so the request is copied only
-     * once. */
     struct shared *out =
         shared_new(request_wrapped_size(stamp, kind, request.len));
     /* The header goes first, despite its field number, so that the id can be

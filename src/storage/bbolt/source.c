@@ -154,7 +154,7 @@ static int read_head(struct image *image, uint64_t id, struct page_head *head)
     if (err < 0)
         return err_wrap(image->msg, err, "page %llu", (unsigned long long)id);
     *head = format_get_head(data);
-    /* The page was written to the wrong offset, or was never written. */
+    /* The page is damaged, misplaced, or was never written. */
     if (head->id != id)
         return page_damaged(image, id, "its header has page number %llu",
                             (unsigned long long)head->id);

@@ -259,9 +259,9 @@ static int write_file(struct writing *w, const char *path)
 }
 
 /* Stamps the store, then renames the file into place. The store gets the stamps
- * of both the new and the existing checkpoint, so either file is valid after a
- * crash. The existing stamp is omitted if a snapshot has replaced the store
- * since, because that checkpoint describes the old contents. */
+ * of both the new and the existing checkpoint, because a crash can leave either
+ * file in place. The existing stamp is omitted if a snapshot has replaced the
+ * store since, because that checkpoint describes the old contents. */
 static int put_in_place(struct writing *w, const char *path)
 {
     struct checkpoint *c = &w->mvcc->checkpoint;
@@ -278,8 +278,6 @@ static int put_in_place(struct writing *w, const char *path)
     c->revision = w->head.revision;
     c->compacted = w->head.compacted;
     c->records = w->records;
-    /* If a power failure undoes the rename, the old checkpoint is still usable,
-     * because the store has kept its stamp. */
     return file_sync_dir(c->dir, w->msg);
 }
 

@@ -6,6 +6,8 @@
  *   pins below        revisions and    that an earlier      records since the
  *   `rev`             notes them       compaction kept      previous compaction
  *
+ * To list a record is to add it to the CRC list (crc_list.h).
+ *
  * Steps alternate with the flushes of new writes. A compaction that lags behind the
  * writes takes larger steps without pauses. Flushes then get less time, and the limit on
  * unflushed bytes slows the writers.
@@ -28,10 +30,10 @@
 #define INDEX_STEP_REVS 512
 #define PIN_POLL_NS (50 * NS_PER_MS)
 /* Work is counted in revisions that the index drops and in records that are
- * visited. Each write causes two units of work. At four units per write, a
- * compaction therefore finishes in half of the time until the next one. */
+ * visited. A write causes about two units of work. At four units per write, a
+ * compaction therefore takes about half of the time until the next one. */
 #define WORK_PER_WRITE 4
-/* The most revisions that one step drops or deletes: the work for a full flush batch. */
+/* The largest budget of one step: the work for a full flush batch. */
 #define STEP_WORK_MAX (WORK_PER_WRITE * 10000)
 
 static uint64_t ms_since(uint64_t begin_ns)

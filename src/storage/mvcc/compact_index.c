@@ -12,10 +12,11 @@
  * a step also ends if it drops nothing. */
 #define CHUNK_COST 4
 
-/* Adds the item's revisions up to the compaction's to c->dropped, except the
- * newest: that one is either kept, or a tombstone that compact_store.c deletes
- * anyway. Returns false if c->dropped has reached `max` entries. The next chunk
- * then continues with this key, whose old revisions cannot change meanwhile. */
+/* Adds to c->dropped the item's revisions up to c->request.rev, except the
+ * newest of them: that one is either kept, or a tombstone that compact_store.c
+ * deletes anyway. Returns false if they do not all fit into `max` entries. The
+ * next chunk then continues with this key, whose old revisions cannot change
+ * meanwhile. */
 static bool note_dropped(struct compaction *c, const struct item *item,
                          size_t max)
 {

@@ -11,7 +11,8 @@
 #include "record.h"
 #include <stdlib.h>
 
-/* The most bytes that one step reads: twice the size of a flush batch. */
+/* A step ends once it has read or deleted this many bytes of records: twice the
+ * size of a flush batch. */
 #define STEP_BYTES ((uint64_t)32 << 20)
 
 struct store_step {
