@@ -74,8 +74,8 @@ static int open_parts(struct node *node, struct errmsg *msg)
 {
     struct cluster_start start = {0};
     struct peers_config peers = {0};
-    /* The uploader is opened first, so that an invalid backup flag fails before
-     * the data directory is created. */
+    /* The uploader is opened first, so that a startup with an invalid backup
+     * flag creates no WAL or store. */
     int err = uploader_open(&node->uploader, &node->members, msg);
 
     if (err == 0)

@@ -149,8 +149,8 @@ static void check_claims(struct members *members)
 }
 
 /* The entry that publishes this startup's attributes follows every entry that
- * the member can have acknowledged in an earlier run. Once the WAL holds that
- * entry, it is complete. */
+ * the member can have acknowledged in an earlier run. The WAL is therefore
+ * complete once it holds that entry. */
 static void check_wal_is_complete(struct members *members)
 {
     const struct engine *engine = members->engine;

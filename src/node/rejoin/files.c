@@ -132,8 +132,8 @@ static int clear_member_dir(const struct node_config *config, bool keep,
     int lock = -1;
     int err = file_exists(kv.text) ? store_lock(kv.text, &lock, msg) : 0;
 
-    /* The next startup would take a received snapshot that was never installed
-     * for a database whose WAL is missing. */
+    /* member/snap may hold a received snapshot that was never installed. The
+     * next startup would try to import it, and report its WAL as missing. */
     if (err == 0 && !keep)
         err = file_remove_durably(data_path(config->data_dir, DATA_SNAP).text,
                                   msg);

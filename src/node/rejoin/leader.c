@@ -107,8 +107,9 @@ static void on_step_applied(struct node_change *change)
     }
 }
 
-/* The linearizable read has shown a quorum while the old member was silent, so the
- * removal cannot cost the quorum. The learner gets the registered URLs, not the request's. */
+/* To protect the quorum, a removal is proposed only after the linearizable read
+ * has succeeded, and only if the old member is silent. The learner gets the
+ * registered peer URLs, not those in the request. */
 static void propose_step(struct rejoin_job *job,
                          const struct cluster_member *member)
 {

@@ -101,7 +101,8 @@ int repair_target_open(struct repair_target *target, struct errmsg *msg)
     struct wal_options options = {.unsafe_no_fsync = config->unsafe_no_fsync,
                                   .tail_only = true};
     struct data_path wal_dir = data_wal_path(config->data_dir, config->wal_dir);
-    /* The WAL's lock keeps other processes out of the data directory. */
+    /* wal_open takes the WAL's lock, so the repair fails if another member
+     * process has this WAL open. */
     int err = wal_open(&target->wal, wal_dir.text, &options, &target->log, msg);
 
     if (err == 0)

@@ -43,7 +43,8 @@ static void drop_backoff(struct snapshot_backoff **at)
     free(backoff);
 }
 
-/* A restart or a reconnect ends the pause, because it may have removed the cause. */
+/* The pause ends early if the recipient restarts or reconnects, because that
+ * may have removed the cause of the failure. */
 static bool is_paused(const struct snapshotter *snapshotter,
                       const struct snapshot_backoff *backoff, uint64_t now_ns)
 {

@@ -246,8 +246,8 @@ static void ask_for_offers(struct monitor *monitor,
 
 /* ---- actions ---- */
 
-/* The `restart` callback returns only if the member is already shutting
- * down. */
+/* With `orderly` false, the `restart` callback returns only if the member is
+ * already shutting down. */
 static void on_handed_over(struct node_transfer *transfer)
 {
     struct monitor *monitor = container_of(transfer, struct monitor, hand_over);

@@ -1,4 +1,5 @@
-/* Checks a restored store against the quota, which the restore command does not know. */
+/* Checks a restored store against the quota, which `chorad snapshot restore`
+ * does not know. */
 #include "internal.h"
 
 #include "chorad/base/file.h"

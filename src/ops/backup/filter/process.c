@@ -1,5 +1,5 @@
-/* Starts a filter program and exchanges data with it. The streams are sockets, not
- * pipes, because only send() can suppress SIGPIPE for one call. */
+/* Starts a filter program and exchanges data with it. The streams are sockets,
+ * not pipes, so that send() with MSG_NOSIGNAL can avoid SIGPIPE. */
 #include "process.h"
 
 #include <errno.h>
