@@ -28,8 +28,8 @@ static double usable_lifetime_s(struct expiry expiry)
                : expiry.lifetime_s;
 }
 
-/* A managed host renews a certificate after half of its lifetime. Other
- * issuers, such as cert-manager, renew after two thirds. */
+/* A managed host renews a certificate after half of its lifetime. Other issuers
+ * are assumed to renew after two thirds, as cert-manager does by default. */
 static bool needs_renewal(struct expiry expiry)
 {
     double lifetime_s = usable_lifetime_s(expiry);
@@ -148,7 +148,9 @@ static struct expiry find_overdue(struct diagnosis *d, const char *dir)
             first = all[i];
     if (!isnan(all[0].left_s) || !isnan(all[1].left_s))
         return first;
-    /* The status of an older release has only the earliest expiry. */
+    /* The status of an older release has no expiry for each certificate. Use the
+     * earliest expiry of all TLS files. If that belongs to a CA or a CRL, use
+     * the earliest expiry of the member's own certificates. */
     if (any.left_s >= fmin(facts[DOCTOR_CA_EXPIRY], facts[DOCTOR_CRL_EXPIRY]))
         any.left_s = facts[DOCTOR_OWN_EXPIRY];
     any.renews_itself = dir != NULL;

@@ -89,7 +89,8 @@ static void check_member_repair(struct diagnosis *d)
         (void)diagnosis_knows(d, DOCTOR_STORE_DAMAGE);
 }
 
-/* A member that is repairing does not serve requests, but it reports its metrics. */
+/* Also checks the members that do not respond. A member that is repairing serves
+ * no requests, but it reports its metrics. */
 void rule_repair(struct diagnosis *d)
 {
     member_set rest = set_where(d, member_exists);

@@ -1,8 +1,9 @@
 /* Implements the rules for the hosts of a managed cluster. A host is registered
  * if the cluster has a user with the root role for its identity,
- * "member:NAME:ID". ID is the member ID that the host got when it joined. A
- * rejoin or a restore changes the member ID but not the identity, so an
- * identity is matched to its member by NAME. */
+ * "member:NAME:ID". ID is the member ID that the host got when it joined, or a
+ * random number if the host founded or restored the cluster. A rejoin changes
+ * the member ID but not the identity. An identity is therefore matched to its
+ * member by NAME. */
 #include "internal.h"
 
 #include <inttypes.h>
@@ -48,7 +49,8 @@ static bool knows_users(struct diagnosis *d)
     return false;
 }
 
-/* A member that has not joined yet has no name, but still has the ID of its identity. */
+/* A member that has never started has no name, so its member ID is compared with
+ * the ID in the identity `user`. */
 static bool may_have_identity(struct diagnosis *d,
                               const struct doctor_member *member,
                               const char *user)

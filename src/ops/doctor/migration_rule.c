@@ -9,9 +9,11 @@
 
 #define MODEL_PAGE_BYTES 4096.0
 #define MODEL_HEADER_BYTES 16.0
-/* The revision, and the other fields of a KeyValue. */
+/* The bytes of a record besides the user's key and value: the revision and the
+ * other fields of the KeyValue. */
 #define MODEL_RECORD_BYTES 33.0
-/* No record takes more than twice as much space in chorad as in etcd. */
+/* No sample is needed if the data would fit after growing by this factor, which
+ * is well above the largest growth measured. */
 #define GROWTH_MAX 2.0
 /* The growth that is assumed for old revisions: the largest one measured. */
 #define GROWTH_UNSAMPLED (4.0 / 3)

@@ -72,8 +72,8 @@ static bool is_packaged(const struct diagnosis *d,
     return member->facts[DOCTOR_PACKAGED] > 0;
 }
 
-/* Commands are offered only for the packaged systemd service. A member that
- * does not respond is assumed to be installed like the others. */
+/* Returns a command only for members that run as the packaged systemd service. A
+ * member that does not respond is assumed to be installed like the others. */
 const char *remedy_on_hosts(struct diagnosis *d, member_set set,
                             const char *script)
 {

@@ -61,8 +61,8 @@ int managed_issue(const char *dir, const struct managed_host *host,
     return err;
 }
 
-/* Returns whether the certificate needs renewal. A certificate that is not yet
- * valid was issued while the clock was ahead. */
+/* Returns whether the certificate needs renewal. That includes a certificate
+ * that is not yet valid, which may have been issued while the clock was ahead. */
 static bool is_due(const struct tls_cert_facts *facts, int64_t lifetime_s)
 {
     int64_t now_s = clock_wall_s();

@@ -18,8 +18,9 @@ static int accept_joiner(const char *dir, struct line_conn *conn,
 {
     char *cert = mem_printf("%s/server.pem", dir);
     char *key = mem_printf("%s/server.key", dir);
-    /* These TLS settings only accept connections, and verify no client
-     * certificate, so they need no CAs. */
+    /* skip_server_verify avoids loading the system's CAs. They are not needed,
+     * because this side only accepts connections and verifies no client
+     * certificate. */
     const struct tls_settings settings = {.cert_file = cert,
                                           .key_file = key,
                                           .skip_server_verify = true,

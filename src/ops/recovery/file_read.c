@@ -167,8 +167,8 @@ int recovery_parse_report(struct bytes text, struct recovery_report *out,
     return err;
 }
 
-/* Reads a plan and repeats its choice, so that the chosen member cannot
- * contradict the reports. */
+/* Reads a plan, and chooses among its reports again. Refuses a file that names
+ * another member as the chosen one. */
 static int read_plan_fields(const json_object *object,
                             struct recovery_plan *out, struct errmsg *msg)
 {

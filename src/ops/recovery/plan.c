@@ -48,9 +48,10 @@ static bool is_better_report(const struct recovery_report *a,
     return a->member_id < b->member_id;
 }
 
-/* A forced new cluster keeps its directory ids, so only its history id and its
- * membership set it apart. The history id alone is not enough: a member can miss the
- * id that a later leader of the same history chose. */
+/* A forced or recovered cluster keeps its directory ids, so identity_compare does
+ * not detect the fork. Different history ids alone do not prove a fork: a leader
+ * can choose a new id, as after a backup conflict, while a member is down. This
+ * function therefore also requires that neither report lists the other's member. */
 static bool have_forked(const struct recovery_report *a,
                         const struct recovery_report *b)
 {

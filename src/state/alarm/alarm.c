@@ -24,13 +24,13 @@ static void add_alarm(struct alarms *alarms, struct alarm alarm)
     alarms->list[alarms->len++] = alarm;
 }
 
-/* Requests check for alarms on any thread, and read only this mask. */
+/* alarms_active may run on any thread, so it reads only this mask. */
 static void update_mask(struct alarms *alarms)
 {
     unsigned mask = 0;
 
     /* A type that does not fit into the mask, as a newer cluster might use, is
-     * stored and listed but never tested for. */
+     * only in the list. */
     for (size_t i = 0; i < alarms->len; i++)
         if (alarms->list[i].type > 0 && alarms->list[i].type < 32)
             mask |= 1u << alarms->list[i].type;

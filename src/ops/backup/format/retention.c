@@ -1,4 +1,4 @@
-/* Decides which objects of a history have expired. It keeps everything from one
+/* Decides which objects of a history have expired. It keeps the chains from one
  * base snapshot on, and the verified part of the newest verified chain if that
  * is older. chorad/backup.h defines the terms. */
 #include "chorad/backup.h"
@@ -6,7 +6,7 @@
 #include "chorad/base/units.h"
 
 struct kept {
-    uint64_t from; /* the index from which everything is kept; 0: keep all */
+    uint64_t from; /* the index from which the chains are kept; 0: all */
     const struct backup_chain *verified; /* NULL unless it is before `from` */
 };
 
@@ -75,9 +75,10 @@ static bool is_kept(const struct kept *kept, const struct backup_object *o)
             o->kind != BACKUP_NEEDS_BASE);
 }
 
-/* The order of deletion. Manifests and markers prove that other objects
- * existed, so they are deleted first. Bases are deleted last, because a base
- * without its manifest shows that the missing segments were pruned. */
+/* The order of deletion. Manifests, verification markers and needs-base markers
+ * prove that other objects existed, so they are deleted first. Bases are
+ * deleted last, because a base without its manifest shows that the missing
+ * segments were pruned. */
 enum { PASS_MANIFESTS, PASS_MARKERS, PASS_LOG, PASS_BASES, PASSES };
 
 static int pass_of(enum backup_kind kind)

@@ -49,7 +49,6 @@ static bool is_directory(DIR *dir, const struct dirent *entry)
            S_ISDIR(st.st_mode);
 }
 
-/* The limit on the name's length also stops a loop of symbolic links. */
 static bool may_contain_objects(const struct objstore_listing *listing,
                                 const char *dir)
 {

@@ -17,8 +17,8 @@
 #define RENEW_MARGIN_MS 600000
 #define RENEW_RETRY_MS 30000
 /* Fetched credentials are not renewed for at least this long, unless S3 reports
- * that they have expired. They may only seem expired because this host's clock
- * is wrong. */
+ * that they have expired. A wrong clock on this host can make new credentials
+ * seem expired. */
 #define KEEP_MIN_MS 1000
 #define KEEP_MAX_MS (12 * 3600000)
 
