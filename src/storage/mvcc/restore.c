@@ -78,8 +78,8 @@ static int take_records(struct restore *r, struct store_reader *reader)
 /* ---- from a checkpoint ---- */
 
 /* Checks the checkpoint against the store. Unless a compaction was interrupted,
- * the index has exactly one revision per record of the store. Different counts
- * mean that one of them has lost some. */
+ * the index should have one revision per record of the store. If the counts
+ * differ, the checkpoint is not used. */
 static int check_counts(struct restore *r, struct store_reader *reader)
 {
     uint64_t stored = store_count(reader, STORE_KEY);
@@ -138,8 +138,9 @@ static bool try_checkpoint(struct restore *r, struct store_reader *reader)
         log_warn("ignored the index checkpoint; rebuilding the "
                  "index from all records",
                  LOG_STR("path", path), LOG_STR("reason", r->msg->text));
-        /* Delete the file, so that a store that has lost records cannot match
-         * it again later. */
+        /* Delete the file. After new writes, a store that has lost records
+         * could pass the checks, although its records differ from the
+         * checkpoint's. */
         mvcc_drop_checkpoint(mvcc->checkpoint.dir);
     }
     index_close(&mvcc->index);

@@ -20,8 +20,7 @@ struct batch {
     MDB_cursor *cursors[STORE_BUCKETS]; /* closed by the transaction's end */
 };
 
-/* Cursors are reused for the whole batch: most operations go to one bucket, and
- * an append finds the cursor already on the last page. */
+/* Each bucket's cursor is opened once and reused for the whole batch. */
 static int batch_cursor(struct batch *b, enum store_bucket bucket,
                         MDB_cursor **out)
 {

@@ -182,8 +182,8 @@ static int open_buckets(struct store_env *env, const char *path,
     return store_err(msg, err, path);
 }
 
-/* LMDB would also abort the process, but without a message in the server
- * log. */
+/* Logs a failed LMDB assertion like a failed CHECK, and aborts. LMDB itself
+ * would only print it to stderr before aborting. */
 _Noreturn static void on_assert(MDB_env *mdb, const char *text)
 {
     (void)mdb;

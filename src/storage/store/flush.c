@@ -11,8 +11,9 @@
 #include <string.h>
 
 /* The backlog is the operations that were queued while the flush thread was
- * parked, or while hold.c delayed flushes. Each batch takes BACKLOG_STEP_BYTES
- * of it. Anything beyond BACKLOG_MAX_BYTES is flushed at once. */
+ * parked, or while hold.c delayed flushes. It is flushed in steps of
+ * BACKLOG_STEP_BYTES; see end_of_batch. Operations beyond BACKLOG_MAX_BYTES are
+ * flushed like new ones. */
 #define BACKLOG_STEP_BYTES ((uint64_t)256 << 10)
 #define BACKLOG_MAX_BYTES ((uint64_t)32 << 20)
 /* How often the thread checks whether a hold (hold.c) has ended. */
@@ -219,8 +220,7 @@ void store_fail(struct store *store, int err, const struct errmsg *msg)
     if (strstr(msg->text, store->dir) == NULL)
         (void)err_wrap(&full, err, "%s/" STORE_FILE, store->dir);
     pthread_mutex_lock(&store->lock);
-    /* Set this first, so that no caller starts to wait for a flush thread that will
-     * write nothing more. */
+    /* store_park and await_jobs stop waiting when they see this error. */
     store->failed = err;
     pthread_cond_broadcast(&store->parked);
     pthread_mutex_unlock(&store->lock);
@@ -234,7 +234,8 @@ void store_fail(struct store *store, int err, const struct errmsg *msg)
 void store_flush_stop(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    /* A running defragmentation needs the flush thread, to park and unpark it. */
+    /* Wait for a running defragmentation or replacement. Its store_park would
+     * block forever if the flush thread had exited. */
     while (store->defragging)
         pthread_cond_wait(&store->parked, &store->lock);
     store->stopping = true;
@@ -244,7 +245,8 @@ void store_flush_stop(struct store *store)
 
 /* ---- the flush thread ---- */
 
-/* The static functions below need the lock, and release it during I/O and callbacks. */
+/* The static functions below need the lock. They release it while they write to
+ * the store or run a callback. */
 
 /* Completes the waiters whose operations are flushed, or all waiters if `err` is set.
  * Returns true if there were any: the lock was then released, so the caller must

@@ -13,11 +13,12 @@
 #include <time.h>
 
 #define MAP_UNIT_BYTES ((uint64_t)1 << 20)
-/* Covers the pages that one transaction copies on write. */
+/* An allowance for the pages that one transaction copies on write. */
 #define HEADROOM_BYTES ((uint64_t)32 << 20)
-/* Under RLIMIT_AS one map takes this fraction unless the data needs more. A
- * defragmentation or a snapshot installation needs a second map, a replaced file may
- * still have a third, and the heap and the thread stacks need the rest. */
+/* Under RLIMIT_AS, one map takes at most 1/LIMIT_DIVISOR of the limit, unless
+ * the data needs more. A defragmentation or a snapshot installation needs a
+ * second map, a replaced file may still have a third, and the heap and the
+ * thread stacks need the rest. */
 #define LIMIT_DIVISOR 8
 /* One attempt to resize waits this long for open reads to end, and blocks new
  * reads meanwhile. */

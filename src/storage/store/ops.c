@@ -8,8 +8,8 @@
 #define BLOCK_BYTES (256 << 10)
 /* The pool holds enough blocks for a batch of 10,000 typical operations. */
 #define POOL_BLOCKS 16
-/* Once one Raft entry has queued more bytes than the pool holds, its further
- * operations go into blocks of this size. */
+/* Once one Raft entry has queued more bytes than the pool holds, blocks of this
+ * size take the place of further blocks of BLOCK_BYTES. */
 #define LARGE_BLOCK_BYTES ((size_t)8 << 20)
 
 static size_t round_up(size_t n)

@@ -106,8 +106,8 @@ int verify_metas(struct verify *v)
         return verify_damaged(v,
                               "meta: the main database has invalid flags %#x",
                               v->meta.main.flags);
-    /* Other flags can make LMDB abort when it writes. The high byte holds the
-     * file's options, and is not checked. */
+    /* Flags other than INTEGER_KEYS can make LMDB abort when it writes. The
+     * high byte holds the file's options, and is not checked. */
     if ((v->meta.free.flags & 0xffu) != INTEGER_KEYS)
         return verify_damaged(v, "meta: the free list has invalid flags %#x",
                               v->meta.free.flags);

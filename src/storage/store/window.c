@@ -146,8 +146,9 @@ static void move_window(struct store_window *w, struct bytes from)
 {
     static const struct verify_bounds any = {{0}, {0}};
     uint64_t leaves[LEAVES_MAX];
-    /* If overflow pages took half of the previous window, the values are large,
-     * and a few leaves refer to enough of them to fill the next one. */
+    /* If the previous window's overflow pages amount to half of w->size, the
+     * values are large. A few leaves then refer to enough overflow pages to
+     * fill this window. */
     size_t bytes = w->overflow_bytes >= w->size / 2 ? SIZE_MIN_BYTES : w->size;
     size_t max = bytes / PAGE_BYTES_MIN;
     size_t n;
