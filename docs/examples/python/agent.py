@@ -28,10 +28,13 @@ GRPC_OPTIONS = [
 
 def connect(args: argparse.Namespace, endpoint: str) -> Etcd3Client:
     host, _, port = endpoint.rpartition(":")
-    return etcd3.client(
+    client = etcd3.client(
         host, port, ca_cert=args.cacert, cert_cert=args.cert, cert_key=args.key,
         user=args.user, password=os.environ["REGISTRY_PASSWORD"] if args.user else None,
         timeout=TIMEOUT_SECONDS, grpc_options=GRPC_OPTIONS)
+    # gRPC refuses these without TLS. etcd3 also sends the token in client.metadata.
+    client.call_credentials = None
+    return client
 
 
 def retry(args: argparse.Namespace, name: str, task: Callable[[Etcd3Client], None]) -> None:

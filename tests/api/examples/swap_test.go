@@ -19,16 +19,16 @@ import (
 )
 
 // unreliableKV forwards reads and transactions to a member. A rival writes the key just before
-// the first transaction, and a transaction that succeeds is reported as timed out. It serves no
+// the first transaction, and one whose comparison holds is reported as timed out. It serves no
 // leases, so an agent's only transactions are those of its compare-and-swap.
 type unreliableKV struct {
 	pb.UnimplementedKVServer
 	member pb.KVClient
 
-	mu           sync.Mutex
-	rivalWritten bool
-	written      bool // a transaction has succeeded
-	readSince    bool // the agent has read the key since then
+	mu             sync.Mutex
+	rivalWritten   bool
+	written        bool // a transaction was reported as timed out
+	readSinceWrite bool
 }
 
 // forwarding ignores the agent's deadline, so that the flags match the store.
@@ -42,7 +42,7 @@ func (kv *unreliableKV) Range(_ context.Context, request *pb.RangeRequest) (*pb.
 	ctx, cancel := forwarding()
 	defer cancel()
 	if string(request.Key) == enabledKey {
-		kv.readSince = true
+		kv.readSinceWrite = kv.written
 	}
 	return kv.member.Range(ctx, request)
 }
@@ -59,10 +59,10 @@ func (kv *unreliableKV) Txn(_ context.Context, request *pb.TxnRequest) (*pb.TxnR
 		kv.rivalWritten = true
 	}
 	response, err := kv.member.Txn(ctx, request)
-	if err != nil || !response.Succeeded {
-		return response, err
+	if err == nil && !response.Succeeded {
+		return response, nil
 	}
-	kv.written, kv.readSince = true, false
+	kv.written, kv.readSinceWrite = true, false
 	return nil, rpctypes.ErrGRPCTimeout
 }
 
@@ -81,23 +81,20 @@ func testCompareAndSwap(t *testing.T, command []string) {
 	defer server.Stop()
 
 	startAgent(t, "agent", command, "--endpoints", listener.Addr().String())
-	harness.Await(t, "the agent to read the key again after its write", func() bool {
+	var names []string
+	read := func() bool {
+		response, err := kv.member.Range(t.Context(), &pb.RangeRequest{Key: []byte(enabledKey)})
+		return err == nil && len(response.Kvs) > 0 && json.Unmarshal(response.Kvs[0].Value, &names) == nil
+	}
+	harness.Await(t, "the agent to write the key, and to read it again", func() bool {
 		kv.mu.Lock()
 		defer kv.mu.Unlock()
-		return kv.written && kv.readSince
+		return kv.readSinceWrite && read() && slices.Contains(names, "agent")
 	})
 	// A second write would follow that read at once. A slow machine can only hide it.
 	time.Sleep(time.Second)
-	var stored []byte
-	harness.Await(t, "the key", func() bool {
-		response, err := kv.Range(t.Context(), &pb.RangeRequest{Key: []byte(enabledKey)})
-		if err == nil && len(response.Kvs) > 0 {
-			stored = response.Kvs[0].Value
-		}
-		return stored != nil
-	})
-	var names []string
-	if json.Unmarshal(stored, &names) != nil || !slices.Equal(names, []string{"rival", "agent"}) {
-		t.Fatalf("%s is %s", enabledKey, stored)
+	harness.Await(t, "a read of the key", read)
+	if !slices.Equal(names, []string{"rival", "agent"}) {
+		t.Fatalf("%s is %q", enabledKey, names)
 	}
 }
