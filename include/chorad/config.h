@@ -130,12 +130,12 @@ union config_legacy {
 
 #define CONFIG_FLAGS_MAX 224
 
-/* Every string is owned and never NULL. `config_settle` replaces the zeros that mean
- * "default", so readers see final values. The fields are in the order of --help;
- * padding does not matter for a single instance. */
 /* `chorad cluster start` sets this variable for the server, to --start-empty-after or "". */
 #define CONFIG_CLUSTER_START "CHORAD_CLUSTER_START"
 
+/* Every string is owned and never NULL. `config_settle` replaces the zeros that mean
+ * "default", so readers see final values. The fields are in the order of --help;
+ * padding does not matter for a single instance. */
 struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     /* member */
     char *name;

@@ -36,8 +36,8 @@
  *
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
- * first=1, forced-history=1, maybe-copy=1, lost=1, unchecked=1 and removed=1 are present
- * only while they are set, and so are parent, parent-index, backup-url, backup-history and
+ * first=1, forced-history=1, maybe-copy=1, alone=1, lost=1, unchecked=1 and removed=1 are
+ * present only while they are set, and so are parent, parent-index, backup-url, backup-history and
  * backup-encrypted=1.
  *
  * The store's directory has a copy of the file, which ties the store to its history when

@@ -283,7 +283,7 @@ struct peer_fetch {
     struct buf body;     /* the caller closes it, even on error */
 };
 
-/* Sends a blocking GET, for use at startup before the loop exists. Returns 0 for a
+/* Sends a blocking GET, for use at startup before the loop runs. Returns 0 for a
  * response of any status. Errors, with a text in `msg`: ERR_IO, ERR_DEADLINE,
  * ERR_TOOBIG, ERR_INVALID (bad URL). */
 int peer_fetch(struct peer_fetch *fetch, struct errmsg *msg);

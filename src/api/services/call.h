@@ -60,8 +60,8 @@ struct proposal_queue;
 struct wait_queues;
 struct watch_shard;
 
-/* Runs loop jobs one at a time, because each needs memory in proportion to the data,
- * outside the memory budget. Belongs to the main loop. */
+/* Runs loop jobs one at a time, to bound a resource that the memory budget does not
+ * cover, such as a copy of the data or requests to peers. Belongs to the main loop. */
 struct job_slot {
     struct list waiting;
     bool busy;

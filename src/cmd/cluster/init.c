@@ -137,7 +137,8 @@ static int create_cluster_files(struct site *site, struct new_host *new,
         err = site_enter(site, msg);
     if (err == 0)
         err = managed_file_write(site->dir, INIT_UNFINISHED, "", msg);
-    /* host.json is written after the CAs, and before any certificate. */
+    /* An interrupted run may have left CAs. MANAGED_HOST is written after them
+     * and before any certificate, so without it they can be created again. */
     if (err == 0 && !managed_file_exists(site->dir, MANAGED_HOST))
         err = managed_create_cas(site->dir, msg);
     if (err == 0)

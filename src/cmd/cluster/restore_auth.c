@@ -74,8 +74,8 @@ int restore_secure_store(struct store *store, const char *identity,
         return err;
     }
     *was_enabled = auth_enabled(auth);
-    /* root gets a random password, because a user that is created without a
-     * password can never be given one. */
+    /* A new root user gets a random password, because a user that is created
+     * without a password can never be given one. */
     managed_random(password);
     err = revoke_stored_hosts(auth);
     if (err == 0)

@@ -55,8 +55,8 @@ struct http_version {
                     const struct connection_protocol *protocol, void *arg);
 };
 
-/* The request's target is split and decoded, and its handler called. False: the
- * target is malformed, the handler wasn't called. */
+/* Splits and decodes the request's target, and calls its handler. Returns false,
+ * without calling the handler, if the target is malformed. */
 bool exchange_begin(struct http_exchange *x, const char *method,
                     const char *target, uint64_t length);
 /* Deliver the next bytes of the body, and its end. Do not call them while the

@@ -213,7 +213,7 @@ static int propose_batch(struct engine *engine, struct node_request *first)
     size_t n = 0;
 
     /* Raft would replace a second pending configuration change with an empty
-     * entry, and the caller would never get a response. */
+     * entry, and the request would time out. */
     for (struct node_request *r = first; r != NULL; r = r->next)
         if (r->conf_change && raft_is_reconfiguring(engine->raft)) {
             MARK_RARE("engine: second configuration change is held");

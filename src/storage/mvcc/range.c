@@ -274,8 +274,9 @@ static bool is_within(const struct walk *walk, struct bytes key)
            (walk->end.data == NULL || bytes_cmp(key, walk->end) < 0);
 }
 
-/* Returns 1 if the entry's key is in the range and has become live since the
- * walk's revision, -1 if it has ceased to be live, and otherwise 0. */
+/* Returns 0 unless the entry is the newest change of a key in the range. For
+ * such an entry, returns 1 if the key has become live since the walk's
+ * revision, -1 if it has ceased to be live, and otherwise 0. */
 static int64_t change_since(const struct walk *walk,
                             const struct tail_entry *entry)
 {

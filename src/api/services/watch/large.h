@@ -14,8 +14,9 @@
 
 /* ---- large.c ---- */
 
-/* Starts to measure `rev` for all watchers whose next revision it is. They have
- * `in_round` set until that ends, and the shard runs no other scan. */
+/* Starts to measure `rev` for the watchers whose next revision it is, unless their
+ * stream is over its send budget. They have `in_round` set until that ends, and the
+ * shard runs no other scan. */
 void watch_large_begin(struct watch_shard *shard, int64_t rev);
 /* Does a bounded part of the work. Errors as for mvcc_changes. */
 int watch_large_step(struct watch_shard *shard);

@@ -47,7 +47,9 @@ struct prefetch {
     struct prefetch_slot slots[SLOTS_MAX];
     size_t head;
     size_t count;
-    size_t credit; /* SEGMENTS_PER_SLOT for each slot that may be in use */
+    /* At most credit / SEGMENTS_PER_SLOT slots may be in use. A segment that
+     * loads at the first attempt adds 1, and a failure halves the credit. */
+    size_t credit;
 };
 
 /* ---- a slot's thread ---- */
