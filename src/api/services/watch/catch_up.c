@@ -157,7 +157,7 @@ static void discard_deliveries(struct scan *scan)
     struct watch_round *round = &scan->shard->round;
 
     for (size_t i = 0; i < round->n_touched; i++)
-        round->touched[i]->first = round->touched[i]->last = WATCH_NOBODY;
+        round->touched[i]->first = round->touched[i]->last = WATCH_NO_DELIVERY;
     round->n = 0;
     round->n_touched = 0;
     feed_builder_close(&scan->builder);

@@ -23,8 +23,9 @@ void watch_deliver(struct watch_round *round, struct watcher *watcher,
     round->deliveries = mem_grow(round->deliveries, &round->cap, round->n + 1,
                                  sizeof(*round->deliveries));
     at = (uint32_t)round->n++;
-    round->deliveries[at] = (struct watch_delivery){round->event, WATCH_NOBODY};
-    if (watcher->first != WATCH_NOBODY) {
+    round->deliveries[at] =
+        (struct watch_delivery){round->event, WATCH_NO_DELIVERY};
+    if (watcher->first != WATCH_NO_DELIVERY) {
         round->deliveries[watcher->last].next = at;
         watcher->last = at;
         return;
@@ -85,7 +86,7 @@ static void send_live(struct watch_round *round)
         if (i >= service_limits()->round_watchers ||
             watch_over_budget(watcher->stream)) {
             watch_fall_behind(watcher, round->batch->events[first->event].rev);
-            watcher->first = watcher->last = WATCH_NOBODY;
+            watcher->first = watcher->last = WATCH_NO_DELIVERY;
             continue;
         }
         stopped_rev = watch_send_deliveries(watcher, round, 0);

@@ -37,7 +37,7 @@
 /* Buckets of an ended stream's watchers that are freed at a time. */
 #define WATCH_END_MAX 1024
 
-#define WATCH_NOBODY UINT32_MAX
+#define WATCH_NO_DELIVERY UINT32_MAX
 
 enum watcher_state { WATCHER_LIVE, WATCHER_BEHIND, WATCHER_DEAD };
 
@@ -53,7 +53,7 @@ struct watcher {
     /* The compacted revision at its creation. It never gets older records, although a
      * pin may keep them. */
     int64_t compacted;
-    uint32_t first; /* its first delivery in the round, or WATCH_NOBODY */
+    uint32_t first; /* first delivery in the round, or WATCH_NO_DELIVERY */
     uint32_t last;
     uint8_t state; /* enum watcher_state */
     bool in_round; /* catches up in this scan */

@@ -52,7 +52,7 @@ void watch_large_begin(struct watch_shard *shard, int64_t rev)
 
 void watch_large_forget(struct watcher *watcher)
 {
-    if (watcher->first != WATCH_NOBODY)
+    if (watcher->first != WATCH_NO_DELIVERY)
         watcher->stream->shard->large->targets[watcher->first].watcher = NULL;
 }
 
@@ -79,7 +79,7 @@ static void end_large(struct watch_large *large, int64_t next_rev)
             if (w->in_round)
                 w->next_rev = next_rev;
             w->in_round = false;
-            w->first = WATCH_NOBODY;
+            w->first = WATCH_NO_DELIVERY;
         }
     }
     for (size_t i = large->sent; i < large->n; i++)
@@ -115,7 +115,7 @@ static bool gets_prev(const struct watch_large *large,
 static struct large_target *target_of(struct watch_large *large,
                                       struct watcher *watcher)
 {
-    if (watcher->first != WATCH_NOBODY)
+    if (watcher->first != WATCH_NO_DELIVERY)
         return &large->targets[watcher->first];
     large->targets = mem_grow(large->targets, &large->cap, large->n + 1,
                               sizeof(*large->targets));

@@ -202,7 +202,7 @@ static int64_t read_previous_values(struct watcher *watcher,
     uint32_t *revision_start = &watcher->first;
     int64_t last_rev = 0;
 
-    for (uint32_t *at = &watcher->first; *at != WATCH_NOBODY;
+    for (uint32_t *at = &watcher->first; *at != WATCH_NO_DELIVERY;
          at = &round->deliveries[*at].next) {
         uint32_t index = round->deliveries[*at].event;
         int64_t rev = round->batch->events[index].rev;
@@ -212,7 +212,7 @@ static int64_t read_previous_values(struct watcher *watcher,
         last_rev = rev;
         if (watcher_wants_prev(watcher, rev) &&
             !encode_with_prev(watcher->stream->shard, round, index)) {
-            *revision_start = WATCH_NOBODY;
+            *revision_start = WATCH_NO_DELIVERY;
             return rev;
         }
     }
@@ -263,7 +263,7 @@ static uint32_t response_end(const struct watcher *watcher,
     int64_t rev = events[d[at].event].rev;
     bool busy = rpc_queued_messages(watcher->stream->call) > 0;
 
-    while (d[at].next != WATCH_NOBODY &&
+    while (d[at].next != WATCH_NO_DELIVERY &&
            (all || busy || events[d[d[at].next].event].rev == rev))
         at = d[at].next;
     return at;
@@ -326,15 +326,15 @@ int64_t watch_send_deliveries(struct watcher *watcher,
         watcher->prev_kv ? read_previous_values(watcher, round) : 0;
     uint32_t at = watcher->first;
 
-    while (at != WATCH_NOBODY) {
+    while (at != WATCH_NO_DELIVERY) {
         uint32_t to = response_end(watcher, round, at, revision != 0);
         const struct feed_event *last =
             &round->batch->events[round->deliveries[to].event];
         send_response(watcher, round, at, to, revision ? revision : last->rev);
         at = round->deliveries[to].next;
     }
-    watcher->first = WATCH_NOBODY;
-    watcher->last = WATCH_NOBODY;
+    watcher->first = WATCH_NO_DELIVERY;
+    watcher->last = WATCH_NO_DELIVERY;
     watcher->quiet = false;
     return stopped_rev;
 }

@@ -155,7 +155,7 @@ static struct watcher *new_watcher(struct watch_stream *stream,
     watcher->id = req->watch_id ? req->watch_id : free_id(stream);
     watcher->start_rev = req->start_revision;
     watcher->compacted = mvcc_compacted(node_mvcc(stream->shard->node));
-    watcher->first = watcher->last = WATCH_NOBODY;
+    watcher->first = watcher->last = WATCH_NO_DELIVERY;
     watcher->prev_kv = req->prev_kv;
     watcher->fragment = req->fragment;
     watcher->progress = req->progress_notify;
