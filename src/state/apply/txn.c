@@ -426,7 +426,7 @@ int apply_txn_begin(const struct apply_txn_reader *from,
         if (rest != NULL && err < 0)
             query_remainder_reset(rest);
     } while (err == ERR_COMPACTED && fixed.rev < mvcc_compacted(from->mvcc) &&
-             range_may_begin_anew(&until_ns));
+             range_may_retry(&until_ns));
     return err;
 }
 

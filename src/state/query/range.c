@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 /* How long a read is retried if compactions keep overtaking it. */
-#define ANEW_NS (5 * NS_PER_S)
+#define RANGE_RETRY_NS (5 * NS_PER_S)
 
 /* etcdserverpb.RangeResponse and mvccpb.KeyValue (proto/). */
 enum { RESPONSE_HEADER = 1, RANGE_MORE = 3, RANGE_COUNT = 4 };
@@ -273,12 +273,12 @@ int range_respond(const struct view *view,
     return err;
 }
 
-bool range_may_begin_anew(uint64_t *until_ns)
+bool range_may_retry(uint64_t *until_ns)
 {
     uint64_t now_ns = clock_mono_ns();
 
     if (*until_ns == 0)
-        *until_ns = now_ns + ANEW_NS;
+        *until_ns = now_ns + RANGE_RETRY_NS;
     return now_ns < *until_ns;
 }
 
@@ -306,7 +306,7 @@ int query_range_begin(struct mvcc_reader *reader,
         /* If the client asked for the current revision and a compaction
          * overtook it during the read, retry at the newer revision. */
         if (err != ERR_COMPACTED || req->revision > 0 ||
-            !range_may_begin_anew(&until_ns))
+            !range_may_retry(&until_ns))
             return err;
         out->len = before;
         if (rest != NULL)

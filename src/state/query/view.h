@@ -43,7 +43,7 @@ int query_remainder_pin(struct mvcc *mvcc, struct query_remainder *rest);
 
 /* Returns whether to retry a read of the current revision that a compaction has
  * overtaken. Retries end after 5 s. *until_ns must be 0 on the first call. */
-bool range_may_begin_anew(uint64_t *until_ns);
+bool range_may_retry(uint64_t *until_ns);
 
 /* Returns -1, 0 or 1 if `a` is below, equal to or above `b`. */
 static inline int order_i64(int64_t a, int64_t b)
