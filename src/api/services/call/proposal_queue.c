@@ -214,12 +214,11 @@ void proposal_queue_done(struct call_proposal *done)
     struct proposal_queue *queue = local_of(done->call)->proposals;
 
     queue->failing = done->request.applied_ns == 0;
+    if (queue->failing && !list_is_empty(&done->in_window))
+        leave_window(queue, done);
     while (!list_is_empty(&done->in_window))
-        leave_window(queue,
-                     queue->failing
-                         ? done
-                         : container_of(list_first(&queue->window),
-                                        struct call_proposal, in_window));
+        leave_window(queue, container_of(list_first(&queue->window),
+                                         struct call_proposal, in_window));
     CHECK(queue->proposed_cost == 0 || !list_is_empty(&queue->window));
     if (done->request.err == ERR_DEADLINE && done->request.proposed_ns == 0)
         metric_inc(queue->dropped);
