@@ -136,16 +136,6 @@ static int put_conf_state(struct conversion *c, struct errmsg *msg)
     return 0;
 }
 
-/* Returns the term of entry `index`, which older versions of etcd do not store
- * in the database. import_db_open has checked that the WAL has the entry or
- * begins right after it. */
-static uint64_t term_of(const struct wal_contents *log, uint64_t index)
-{
-    if (index <= log->snapshot.index)
-        return log->snapshot.term;
-    return wal_contents_term(log, index);
-}
-
 static int add_entry_bytes(void *arg, const struct raft_entry *entry,
                            struct errmsg *msg)
 {
@@ -223,8 +213,10 @@ static int finish_conversion(struct conversion *c, const char *dir,
     }
     if (err == 0) {
         /* The mark comes last, because the store flushes only the writes before
-         * a mark. */
-        store_mark(c->store, info->index, term_of(c->log, info->index));
+         * a mark. Older versions of etcd do not store the term in the database.
+         * import_db_open has checked that the WAL has it. */
+        store_mark(c->store, info->index,
+                   wal_contents_term(c->log, info->index));
         err = store_flush_wait(c->store);
         if (err < 0)
             (void)err_set(msg, err, "%s: write: %s", dir, err_text(err));
