@@ -364,7 +364,7 @@ bool maintenance_check_own_hash(struct maintenance *maintenance, bool suspected,
                now_ns >= maintenance->own_due_ns) {
         maintenance->own_due_ns =
             now_ns +
-            OWN_CHECK_ELECTIONS * maintenance->config->election_ms * NS_PER_MS;
+            OWN_CHECK_ELECTIONS * engine_election_ns(maintenance->engine);
         start_full(maintenance, &maintenance->own_check);
     }
     return outvoted;

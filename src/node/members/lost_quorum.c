@@ -12,8 +12,7 @@
 void members_check_quorum(struct members *members, uint64_t now_ns)
 {
     const struct engine *engine = members->engine;
-    uint64_t quiet_ns =
-        QUIET_ELECTION_TIMEOUTS * members->config->election_ms * NS_PER_MS;
+    uint64_t quiet_ns = QUIET_ELECTION_TIMEOUTS * engine_election_ns(engine);
 
     /* The first leader's term is at least 2. Before term 2, there is nothing to
      * recover. A member does not campaign during a replay. */

@@ -86,7 +86,7 @@ static void end_round(struct members *members)
 {
     members->own_url.cursor = 0;
     members->own_url.due_ns =
-        clock_mono_ns() + members->config->election_ms * NS_PER_MS;
+        clock_mono_ns() + engine_election_ns(members->engine);
     end_own_url_wait(members);
 }
 

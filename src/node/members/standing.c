@@ -212,7 +212,7 @@ bool members_is_silent(const struct members *members, uint64_t id)
             since_ns = members->heard[i].at_ns;
     return id != members->domain->member_id &&
            clock_mono_ns() - since_ns >=
-               SILENT_ELECTIONS * members->config->election_ms * NS_PER_MS;
+               SILENT_ELECTIONS * engine_election_ns(engine);
 }
 
 /* ---- the peer URL ---- */

@@ -87,9 +87,8 @@ void repair_log_failure(const char *why)
 static void give_up_repair(struct damage *damage, enum repair_search result,
                            const char *why)
 {
-    uint64_t retry_ns = clock_mono_ns() + RETRY_ELECTIONS *
-                                              damage->config->election_ms *
-                                              NS_PER_MS;
+    uint64_t retry_ns =
+        clock_mono_ns() + RETRY_ELECTIONS * engine_election_ns(damage->engine);
 
     repair_log_failure(why);
     damage->search = result;
@@ -182,7 +181,7 @@ static void search_source(struct damage *damage, uint64_t now_ns)
         damage->any_responded = false;
         damage->refusal = msg;
         damage->search_until_ns =
-            now_ns + SEARCH_ELECTIONS * config->election_ms * NS_PER_MS;
+            now_ns + SEARCH_ELECTIONS * engine_election_ns(damage->engine);
     }
     if (now_ns < damage->search_until_ns)
         probe_sources(damage);
