@@ -12,6 +12,9 @@
 void domain_init(struct domain *domain, const struct node_config *config,
                  const struct domain_hooks *hooks, void *arg);
 
+/* Returns the store's settings, without its directory and callbacks. */
+struct store_config domain_store_settings(const struct node_config *config);
+
 /* Returns the backlog that the write limits apply to. Any thread. */
 uint64_t domain_unflushed_bytes(const struct domain *domain);
 

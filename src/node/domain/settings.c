@@ -19,9 +19,17 @@
 #define COPY_HOLD_BYTES ((uint64_t)16 << 20)
 #define COPY_HOLD_MEMORY_SHARE 32
 
-static struct store_config store_settings(const struct node_config *config,
-                                          uint64_t quota)
+/* Returns 0 if there is no quota. */
+static uint64_t effective_quota(const struct node_config *config)
 {
+    if (config->quota_bytes == 0)
+        return DEFAULT_QUOTA_BYTES;
+    return config->quota_bytes < 0 ? 0 : (uint64_t)config->quota_bytes;
+}
+
+struct store_config domain_store_settings(const struct node_config *config)
+{
+    uint64_t quota = effective_quota(config);
     uint64_t hold = config->memory_bytes / COPY_HOLD_MEMORY_SHARE;
 
     return (struct store_config){
@@ -50,11 +58,8 @@ static int64_t min_ttl_s(const struct node_config *config)
 void domain_init(struct domain *domain, const struct node_config *config,
                  const struct domain_hooks *hooks, void *arg)
 {
-    uint64_t quota = config->quota_bytes == 0  ? (uint64_t)DEFAULT_QUOTA_BYTES
-                     : config->quota_bytes < 0 ? 0
-                                               : (uint64_t)config->quota_bytes;
     struct domain_config settings = {
-        .store = store_settings(config, quota),
+        .store = domain_store_settings(config),
         .mvcc = {.compact_batch = config->compact_batch,
                  .compact_pause_ns = config->compact_pause_ns,
                  .checkpoint_ns = config->checkpoint_ns,
@@ -72,7 +77,7 @@ void domain_init(struct domain *domain, const struct node_config *config,
         .hooks = hooks,
         .arg = arg,
         .tokens = config->auth_tokens,
-        .quota_bytes = quota,
+        .quota_bytes = effective_quota(config),
         .feed = feed_new(),
     };
 }

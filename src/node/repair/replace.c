@@ -44,20 +44,16 @@ static int read_applied_entry(const struct node_config *node,
                               struct wal_position *applied, struct errmsg *msg)
 {
     struct data_path dir = data_path(node->data_dir, DATA_STORE);
-    struct node_config without_tokens = *node;
-    struct domain settings;
+    struct store_config settings = domain_store_settings(node);
     struct store *store;
     int err;
 
     if (!file_exists(dir.text))
         return 0;
-    without_tokens.auth_tokens = NULL;
-    domain_init(&settings, &without_tokens, NULL, NULL);
-    settings.config.store.dir = dir.text;
-    settings.config.store.aside = true;
-    settings.config.store.check_later = 1;
-    err = store_open(&settings.config.store, &store, msg);
-    domain_close(&settings);
+    settings.dir = dir.text;
+    settings.aside = true;
+    settings.check_later = 1;
+    err = store_open(&settings, &store, msg);
     if (err < 0)
         return err;
     store_consistent_index(store, &applied->index, &applied->term);
