@@ -45,6 +45,11 @@
     type __wrap_##name(__VA_ARGS__);                                           \
     type __wrap_##name(__VA_ARGS__)
 
+static inline uint64_t sim_max(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
 struct node;
 
 /* Why a run ends without a verdict; see promises.h. */

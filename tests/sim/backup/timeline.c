@@ -20,11 +20,6 @@ static struct moment *moments;
 static size_t moment_count;
 static size_t moment_cap;
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void add_machine(struct moment *m, unsigned slot)
 {
     const struct life *life = slot < SIM_SLOTS ? member_at(slot)->life : NULL;
@@ -32,9 +27,9 @@ static void add_machine(struct moment *m, unsigned slot)
 
     if (wall_ms < m->earliest_ms)
         m->earliest_ms = wall_ms;
-    m->latest_ms = larger(m->latest_ms, wall_ms);
+    m->latest_ms = sim_max(m->latest_ms, wall_ms);
     if (life != NULL && life->up)
-        m->applied_max = larger(m->applied_max, life->node->engine.applied);
+        m->applied_max = sim_max(m->applied_max, life->node->engine.applied);
 }
 
 void timeline_record(void)
@@ -79,7 +74,7 @@ uint64_t timeline_index_min(uint64_t time_ms)
     for (const struct moment *m = moments; m < moments + moment_count; m++)
         if (m->elections == rules_elections() &&
             m->latest_ms + BACKUP_MARK_INTERVAL_MS <= time_ms)
-            index = larger(index, m->leader_applied);
+            index = sim_max(index, m->leader_applied);
     return index;
 }
 

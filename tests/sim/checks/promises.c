@@ -85,11 +85,6 @@ static struct directory *directory_of(const struct life *life)
     return find_directory(promises_directory(life));
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* The mark is on the volume, because that may be unmounted before the next startup. */
 void promises_may_forget(unsigned slot)
 {
@@ -113,8 +108,8 @@ static void note_unreadable_store(unsigned slot)
     uint64_t committed = rules_committed();
 
     last_run[slot].owed =
-        larger(larger(last_run[slot].owed, last_run[slot].flushed),
-               acknowledged < committed ? acknowledged : committed);
+        sim_max(sim_max(last_run[slot].owed, last_run[slot].flushed),
+                acknowledged < committed ? acknowledged : committed);
 }
 
 void promises_store_opened(unsigned slot, struct store *store)
@@ -158,7 +153,7 @@ static void record_ack(struct directory *d, struct ack ack)
 
     if (last != NULL && last->term == ack.term &&
         is_same_maker(last->maker, ack.maker) && !last->is_forgotten) {
-        last->index = larger(last->index, ack.index);
+        last->index = sim_max(last->index, ack.index);
         return;
     }
     ack.earlier = last;
@@ -195,8 +190,8 @@ void promises_logged(const struct life *life, uint64_t term, uint64_t index)
     record_ack(d, (struct ack){maker, term, index});
     if (maker.is_clone)
         return;
-    p->term = larger(p->term, term);
-    p->log_index = p->log_term == term ? larger(p->log_index, index) : index;
+    p->term = sim_max(p->term, term);
+    p->log_index = p->log_term == term ? sim_max(p->log_index, index) : index;
     p->log_term = term;
 }
 
@@ -214,7 +209,7 @@ static void promise_vote(const struct life *life, uint64_t term, uint64_t vote)
     record_vote(d, (struct vote){{d->losses}, term, vote});
     SIM_RULE(p->vote_term != term || p->vote == vote,
              "%u votes twice in term %" PRIu64, life->slot, term);
-    p->term = larger(p->term, term);
+    p->term = sim_max(p->term, term);
     p->vote_term = term;
     p->vote = vote;
 }
