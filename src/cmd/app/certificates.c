@@ -6,7 +6,6 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/metrics.h"
-#include "chorad/base/units.h"
 #include "chorad/data_dir.h"
 #include "host_metrics.h"
 
@@ -52,11 +51,6 @@ struct certificates {
     bool again; /* a check was requested while one was running */
     bool over;
 };
-
-static int64_t now_s(void)
-{
-    return (int64_t)(clock_wall_ns() / NS_PER_S);
-}
 
 /* ---- settings ------------------------------------------------------------- */
 
@@ -115,7 +109,7 @@ static int make_auto(struct certificates *s, struct errmsg *msg)
     for (size_t i = 0; i < urls->n; i++)
         if (!url_is_unix(&urls->items[i]))
             hosts.items[hosts.n++] = urls->items[i].host;
-    s->auto_made_s = now_s();
+    s->auto_made_s = clock_wall_s();
     err = tls_make_auto(s->auto_dir, &hosts,
                         s->config->self_signed_cert_validity_years,
                         s->auto_made_s, msg);
@@ -145,7 +139,8 @@ static double certificate_seconds_left(void *arg)
 {
     const struct expiry *e = arg;
 
-    return (double)(tls_expires_s(e->certificates->tls, e->file) - now_s());
+    return (double)(tls_expires_s(e->certificates->tls, e->file) -
+                    clock_wall_s());
 }
 
 static double certificate_lifetime(void *arg)
@@ -168,7 +163,7 @@ static enum nearness nearness_of(int64_t left_s)
 static void warn_of_expiry(struct expiry *e)
 {
     int64_t at_s = tls_expires_s(e->certificates->tls, e->file);
-    int64_t left_s = at_s - now_s();
+    int64_t left_s = at_s - clock_wall_s();
     enum nearness near = at_s != 0 ? nearness_of(left_s) : FAR;
     time_t at = (time_t)at_s;
     char text[32] = "";
@@ -285,7 +280,7 @@ bool certificates_are_auto(const struct certificates *s)
 
 int certificates_open(struct certificates *s, struct errmsg *msg)
 {
-    int err = tls_open(&s->settings, now_s(), &s->tls, msg);
+    int err = tls_open(&s->settings, clock_wall_s(), &s->tls, msg);
 
     if (err < 0)
         return err;
@@ -320,7 +315,7 @@ static bool can_load_files(const struct certificates *s)
 {
     struct tls *tls;
 
-    if (tls_open(&s->settings, now_s(), &tls, NULL) < 0)
+    if (tls_open(&s->settings, clock_wall_s(), &tls, NULL) < 0)
         return false;
     tls_close(tls);
     return true;
@@ -334,11 +329,11 @@ static void inspect_files(uv_work_t *work)
     bool changed = false;
     int err = 0;
 
-    if (s->auto_dir != NULL && now_s() - s->auto_made_s >= DAY_S)
+    if (s->auto_dir != NULL && clock_wall_s() - s->auto_made_s >= DAY_S)
         err = make_auto(s, &msg);
     if (err < 0)
         log_error(s->kind->not_renewed, LOG_STR("error", msg.text));
-    err = tls_reload(s->tls, now_s(), &changed, &msg);
+    err = tls_reload(s->tls, clock_wall_s(), &changed, &msg);
     if (err < 0)
         log_error("failed to reload certificates; the previous certificates "
                   "remain in use",

@@ -124,7 +124,7 @@ static void recheck_later(struct conn_tls *t)
 static void recheck_member(struct conn_tls *t)
 {
     struct errmsg msg = {""};
-    int64_t now_s = (int64_t)(clock_wall_ns() / NS_PER_S);
+    int64_t now_s = clock_wall_s();
 
     if (tls_recheck(t->session, t->net->tls->tls, now_s, &msg) == 0) {
         recheck_later(t);
@@ -213,7 +213,7 @@ static void take_step(struct net_work *work)
     struct bytes in = bytes_of(t->in.data, t->given);
 
     if (t->session == NULL) {
-        int64_t now_s = (int64_t)(clock_wall_ns() / NS_PER_S);
+        int64_t now_s = clock_wall_s();
 
         t->session = t->host != NULL ? tls_connect(tls, t->host, now_s)
                                      : tls_accept(tls, now_s);

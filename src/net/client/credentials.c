@@ -3,7 +3,6 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/units.h"
 #include "chorad/tls.h"
 
 #define REFRESH_S 10
@@ -25,8 +24,7 @@ int credentials_check(const struct client_config *config, struct errmsg *msg)
         .client_only = true,
     };
     struct tls *tls;
-    int err =
-        tls_open(&settings, (int64_t)(clock_wall_ns() / NS_PER_S), &tls, msg);
+    int err = tls_open(&settings, clock_wall_s(), &tls, msg);
 
     if (err == 0)
         tls_close(tls);

@@ -52,8 +52,7 @@ static void run_handshake(struct pool_job *job)
     struct bytes in = bytes_of(h->reading.data, h->reading.len);
 
     if (h->session == NULL) {
-        h->session =
-            tls_accept(h->settings->tls, (int64_t)(clock_wall_ns() / NS_PER_S));
+        h->session = tls_accept(h->settings->tls, clock_wall_s());
         tls_output(h->session, put_handshake_output, h);
     }
     h->err = tls_handshake(h->session, &in);

@@ -45,8 +45,7 @@ static void recheck_client(struct shard_timer *timer)
     struct connection *c = s->connection;
     struct errmsg msg = {""};
 
-    if (tls_recheck(s->session, s->settings->tls,
-                    (int64_t)(clock_wall_ns() / NS_PER_S), &msg) < 0) {
+    if (tls_recheck(s->session, s->settings->tls, clock_wall_s(), &msg) < 0) {
         refusal_log_recheck(c, s->session, msg.text);
         connection_abort(c);
         return;
