@@ -99,6 +99,11 @@ void *arena_dup(struct arena *arena, const void *data, size_t len)
     return copy;
 }
 
+char *arena_strdup(struct arena *arena, const char *text)
+{
+    return arena_dup(arena, text, strlen(text) + 1);
+}
+
 static void free_blocks(struct arena_block *block)
 {
     while (block != NULL) {

@@ -150,7 +150,7 @@ static int login_run(struct job *job)
                        wait_s);
     login = mem_zalloc(sizeof(*login));
     login->attempts = attempts;
-    login->address = arena_dup(&login->arena, job->peer, strlen(job->peer) + 1);
+    login->address = arena_strdup(&login->arena, job->peer);
     login->user =
         bytes_of(arena_dup(&login->arena, user.data, user.len), user.len);
     login->tries = true;

@@ -16,11 +16,6 @@
 #define KEEPALIVE_TIMEOUT_NS ((int64_t)(20 * NS_PER_S))
 #define RESPONSE_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
-static char *copy_setting(struct tool_connection *connection, const char *text)
-{
-    return arena_dup(&connection->arena, text, strlen(text) + 1);
-}
-
 static int split_endpoints(struct tool_connection *connection, const char *text,
                            struct errmsg *msg)
 {
@@ -30,8 +25,8 @@ static int split_endpoints(struct tool_connection *connection, const char *text,
     size_t count = 0;
     char *rest;
 
-    for (const char *endpoint =
-             strtok_r(copy_setting(connection, text), separators, &rest);
+    for (const char *endpoint = strtok_r(arena_strdup(&connection->arena, text),
+                                         separators, &rest);
          endpoint != NULL; endpoint = strtok_r(NULL, separators, &rest)) {
         if (count == ENDPOINTS_MAX)
             return err_set(msg, ERR_INVALID,
@@ -49,7 +44,7 @@ static int split_endpoints(struct tool_connection *connection, const char *text,
 static int read_user(struct tool_connection *connection,
                      const struct options *options, struct errmsg *msg)
 {
-    char *user = copy_setting(connection, options->user);
+    char *user = arena_strdup(&connection->arena, options->user);
     const char *password = options->password;
     char *colon = strchr(user, ':');
 
@@ -69,7 +64,7 @@ static int read_user(struct tool_connection *connection,
                     "end\n",
                     stderr);
     connection->config.user = user;
-    connection->config.password = copy_setting(connection, password);
+    connection->config.password = arena_strdup(&connection->arena, password);
     return 0;
 }
 
@@ -101,7 +96,7 @@ int tool_connection_init(struct tool_connection *connection,
 
 static const char *keep_setting(struct tool_connection *connection, char *text)
 {
-    const char *copy = copy_setting(connection, text);
+    const char *copy = arena_strdup(&connection->arena, text);
 
     free(text);
     return copy;

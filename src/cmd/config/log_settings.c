@@ -33,7 +33,7 @@ static struct log_field gates_field(const char *name,
             continue;
         text =
             mem_printf("%s=%s", gates_name(i), gates->on[i] ? "true" : "false");
-        texts[n++] = arena_dup(arena, text, strlen(text) + 1);
+        texts[n++] = arena_strdup(arena, text);
         free(text);
     }
     return LOG_STRS(name, texts, n);

@@ -41,7 +41,7 @@ static const char *keep_text(struct builder *b, const yaml_char_t *text)
 {
     if (text == NULL)
         return NULL;
-    return arena_dup(&b->tree->arena, text, strlen((const char *)text) + 1);
+    return arena_strdup(&b->tree->arena, (const char *)text);
 }
 
 static int count_size(struct builder *b, struct tree_size more, size_t line)

@@ -10,12 +10,6 @@
 #include <libgen.h>
 #include <stdlib.h>
 
-static const char *keep_text(struct tool_connection *connection,
-                             const char *text)
-{
-    return arena_dup(&connection->arena, text, strlen(text) + 1);
-}
-
 static void add_etcdctl_variable(struct buf *out, const char *name,
                                  const char *value)
 {
@@ -48,7 +42,7 @@ static const char *etcdctl_variables(struct tool_connection *connection,
         (user == NULL || strcmp(user, options->user) != 0))
         add_etcdctl_variable(&out, "ETCDCTL_USER", config->user);
     buf_append(&out, "", 1);
-    text = keep_text(connection, (char *)out.data);
+    text = arena_strdup(&connection->arena, (char *)out.data);
     buf_close(&out);
     return text;
 }
@@ -59,7 +53,7 @@ static const char *directory_of(struct tool_connection *connection,
 {
     char *path = file != NULL ? realpath(file, NULL) : NULL;
     const char *dir =
-        path != NULL ? keep_text(connection, dirname(path)) : NULL;
+        path != NULL ? arena_strdup(&connection->arena, dirname(path)) : NULL;
 
     free(path);
     return dir;

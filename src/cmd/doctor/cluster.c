@@ -254,7 +254,7 @@ static const char *full_url(struct collector *c, const char *endpoint)
         strncmp(endpoint, "unixs:", 6) == 0)
         return endpoint;
     url = mem_printf("%s://%s", tls ? "https" : "http", endpoint);
-    copy = arena_dup(&c->arena, url, strlen(url) + 1);
+    copy = arena_strdup(&c->arena, url);
     free(url);
     return copy;
 }

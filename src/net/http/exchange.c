@@ -87,8 +87,8 @@ bool exchange_begin(struct http_exchange *x, const char *method,
     x->path = percent_decode(&x->arena, target, path_len, false);
     if (x->path == NULL)
         return false;
-    x->method = arena_dup(&x->arena, method, strlen(method) + 1);
-    x->target = arena_dup(&x->arena, target, strlen(target) + 1);
+    x->method = arena_strdup(&x->arena, method);
+    x->target = arena_strdup(&x->arena, target);
     x->query = x->target + path_len + (target[path_len] == '?');
     x->length = length;
     x->bodiless = strcmp(method, "HEAD") == 0;
@@ -182,8 +182,8 @@ void http_add_field(struct http_exchange *x, const char *name,
                     const char *value)
 {
     CHECK(x->added_n < HTTP_ADDED_MAX);
-    x->added[x->added_n++] = (struct http_field){
-        name, arena_dup(&x->arena, value, strlen(value) + 1)};
+    x->added[x->added_n++] =
+        (struct http_field){name, arena_strdup(&x->arena, value)};
 }
 
 static bool is_bodiless(const struct http_exchange *x, unsigned status)

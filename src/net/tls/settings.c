@@ -72,8 +72,7 @@ static const char *or_empty(const char *text)
 
 static char *copy_text(const char *text, struct arena *arena)
 {
-    text = or_empty(text);
-    return arena_dup(arena, text, strlen(text) + 1);
+    return arena_strdup(arena, or_empty(text));
 }
 
 static struct tls_list copy_list(const struct tls_list *from,

@@ -26,7 +26,7 @@ int admin_connect(struct admin *admin, const char *endpoints,
                   struct errmsg *msg)
 {
     struct admin_connection *next = arena_zalloc(&admin->arena, sizeof(*next));
-    char *text = arena_dup(&admin->arena, endpoints, strlen(endpoints) + 1);
+    char *text = arena_strdup(&admin->arena, endpoints);
     /* With no_retry the client tries only one endpoint, but would still divide
      * a call's timeout among all of them. */
     size_t max = admin->config.client->no_retry ? 1 : ENDPOINTS_MAX;

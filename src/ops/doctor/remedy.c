@@ -107,7 +107,7 @@ const char *remedy_on_hosts(struct diagnosis *d, member_set set,
 const char *remedy_add_setting(struct diagnosis *d, const char *script,
                                const char *flag, const char *value)
 {
-    char *name = arena_dup(&d->arena, flag, strlen(flag) + 1);
+    char *name = arena_strdup(&d->arena, flag);
 
     if (script == NULL || value == NULL || !remedy_is_plain(value))
         return NULL;

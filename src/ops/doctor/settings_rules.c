@@ -167,7 +167,7 @@ static const char *initial_entries(struct diagnosis *d,
 static const char *initial_urls(struct diagnosis *d, const char *initial,
                                 const char *name)
 {
-    char *rest = arena_dup(&d->arena, initial, strlen(initial) + 1);
+    char *rest = arena_strdup(&d->arena, initial);
     const char *urls = "";
 
     while (rest != NULL) {

@@ -207,8 +207,7 @@ static char **read_peer_urls(struct rpc_call *call, char **texts, size_t n)
     }
     urls_sort(&urls);
     for (size_t i = 0; i < urls.n; i++)
-        out[i] = arena_dup(&call->arena, urls.items[i].text,
-                           strlen(urls.items[i].text) + 1);
+        out[i] = arena_strdup(&call->arena, urls.items[i].text);
     urls_close(&urls);
     return err == 0 ? out : NULL;
 }

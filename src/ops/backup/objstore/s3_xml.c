@@ -67,7 +67,7 @@ static void on_xml_start(void *arg, const char *name, const char **attributes)
         (is_item && document->n_items == S3_XML_ITEMS_MAX)) {
         (void)XML_StopParser(reader->parser, XML_FALSE);
     } else if (reader->depth == 1) {
-        document->root = arena_dup(&document->arena, name, strlen(name) + 1);
+        document->root = arena_strdup(&document->arena, name);
     } else if (is_item) {
         if (document->items == NULL)
             document->items = arena_alloc(
