@@ -20,6 +20,10 @@ static inline int64_t clock_wall_s(void)
     return (int64_t)(clock_wall_ns() / 1000000000);
 }
 
+#define UTC_TEXT_SIZE 32
+/* Returns `out` with "2006-01-02T15:04:05Z", or "never" if the year overflows. Pure. */
+const char *utc_format(char out[UTC_TEXT_SIZE], int64_t time_s);
+
 /* Fills `out` with random bytes from the kernel; aborts on failure. */
 void random_bytes(void *out, size_t len);
 uint64_t random_u64(void);

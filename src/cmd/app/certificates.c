@@ -11,7 +11,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define POLL_MS 5000
 /* RECHECK_MS plus POLL_MS stays well below the minute that
@@ -165,12 +164,11 @@ static void warn_of_expiry(struct expiry *e)
     int64_t at_s = tls_expires_s(e->certificates->tls, e->file);
     int64_t left_s = at_s - clock_wall_s();
     enum nearness near = at_s != 0 ? nearness_of(left_s) : FAR;
-    time_t at = (time_t)at_s;
-    char text[32] = "";
-    struct tm tm;
+    char buffer[UTC_TEXT_SIZE];
 
-    if (near > e->logged && gmtime_r(&at, &tm) != NULL) {
-        (void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
+    if (near > e->logged) {
+        const char *text = utc_format(buffer, at_s);
+
         if (near == OVER)
             log_error("certificate has expired", LOG_STR("flag", e->flag),
                       LOG_STR("file", e->path), LOG_STR("not-after", text));

@@ -4,20 +4,6 @@
 #include "chorad/base/clock.h"
 
 #include <stdlib.h>
-#include <time.h>
-
-#define TIME_TEXT_SIZE 32
-
-static const char *format_utc(int64_t time_s, char out[TIME_TEXT_SIZE])
-{
-    time_t time = (time_t)time_s;
-    struct tm tm;
-
-    if (gmtime_r(&time, &tm) == NULL ||
-        strftime(out, TIME_TEXT_SIZE, "%Y-%m-%dT%H:%M:%SZ", &tm) == 0)
-        return "never";
-    return out;
-}
 
 static int check_name_is_free(struct admin *admin, const char *name,
                               struct errmsg *msg)
@@ -41,7 +27,7 @@ int cluster_invite_run(const struct options *options)
     struct admin *admin = NULL;
     struct managed_token token;
     struct site site;
-    char expiry[TIME_TEXT_SIZE];
+    char expiry[UTC_TEXT_SIZE];
     char *text;
     int64_t ttl_s;
     int err;
@@ -63,7 +49,7 @@ int cluster_invite_run(const struct options *options)
     (void)fprintf(stderr,
                   "Pass this token to \"chorad cluster join\" on %s. It works "
                   "once, until %s,\nand gives full access to the cluster.\n",
-                  name, format_utc(clock_wall_s() + ttl_s, expiry));
+                  name, utc_format(expiry, clock_wall_s() + ttl_s));
     text = managed_token_format(&token);
     (void)puts(text);
     free(text);
@@ -75,11 +61,11 @@ static void print_invitation(const char *name,
 {
     const char *state =
         invitation->expires_s <= clock_wall_s() ? "expired" : "open";
-    char expiry[TIME_TEXT_SIZE];
+    char expiry[UTC_TEXT_SIZE];
 
     (void)printf("%-20s %-8s %s\n", name,
                  invitation->claim_digest[0] != '\0' ? "used" : state,
-                 format_utc(invitation->expires_s, expiry));
+                 utc_format(expiry, invitation->expires_s));
 }
 
 int cluster_invitations_run(const struct options *options)

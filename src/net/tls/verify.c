@@ -3,9 +3,9 @@
  * lists. The first failure decides the error message. */
 #include "internal.h"
 
-#include <inttypes.h>
+#include "chorad/base/clock.h"
+
 #include <openssl/x509v3.h>
-#include <time.h>
 
 /* OpenSSL derives the alert from the error that is set here. */
 static int refuse_as(X509_STORE_CTX *ctx, int code)
@@ -16,30 +16,19 @@ static int refuse_as(X509_STORE_CTX *ctx, int code)
 
 /* ---- the chain ----------------------------------------------------------- */
 
-static void time_text(int64_t time_s, char *out, size_t size)
-{
-    time_t time = (time_t)time_s;
-    struct tm tm;
-
-    if (gmtime_r(&time, &tm) == NULL ||
-        strftime(out, size, "%Y-%m-%dT%H:%M:%SZ", &tm) == 0)
-        (void)snprintf(out, size, "%" PRId64, time_s);
-}
-
 static int refuse_date(X509_STORE_CTX *ctx, const struct chain_result *result,
                        int64_t now_s, struct errmsg *msg)
 {
     bool over = now_s > result->not_after_s;
-    char now[32];
-    char limit[32];
+    int64_t limit_s = over ? result->not_after_s : result->not_before_s;
+    char now[UTC_TEXT_SIZE];
+    char limit[UTC_TEXT_SIZE];
 
-    time_text(now_s, now, sizeof(now));
-    time_text(over ? result->not_after_s : result->not_before_s, limit,
-              sizeof(limit));
     (void)err_set(msg, ERR_INVALID,
                   "x509: certificate has expired or is not yet valid: current "
                   "time %s is %s %s",
-                  now, over ? "after" : "before", limit);
+                  utc_format(now, now_s), over ? "after" : "before",
+                  utc_format(limit, limit_s));
     /* As in Go, a certificate that is not yet valid gets the same alert as an
      * expired one. */
     return refuse_as(ctx, X509_V_ERR_CERT_HAS_EXPIRED);
