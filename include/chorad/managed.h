@@ -91,6 +91,8 @@ struct managed_host {
     int64_t lifetime_s; /* of its certificates */
 };
 
+/* Matches 127.x.x.x, ::1 and localhost. Resolves no names. */
+bool managed_is_loopback(const char *address);
 /* Returns the address to listen on. Borrowed. */
 const char *managed_listen_address(const struct managed_host *host);
 int managed_host_decode(struct bytes text, struct managed_host *out,

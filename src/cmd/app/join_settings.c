@@ -61,8 +61,7 @@ static bool is_default_metrics(const struct config *config, const char *name)
     const struct url_list *urls = &config->listen_metrics_urls;
 
     return strcmp(name, "listen-metrics-urls") == 0 && urls->n == 1 &&
-           fnmatch("@(127.*|::1|localhost)", urls->items[0].host,
-                   FNM_EXTMATCH) == 0;
+           managed_is_loopback(urls->items[0].host);
 }
 
 struct managed_settings join_settings_collect(const struct config *config)

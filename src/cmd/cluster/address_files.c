@@ -18,11 +18,6 @@ struct address_change {
     const struct managed_host *to;
 };
 
-static bool listens_on_loopback(const struct managed_host *host)
-{
-    return strcmp(managed_listen_address(host), "0.0.0.0") != 0;
-}
-
 /* Returns what replaces the old address in the variable, or NULL to keep it. */
 static const char *replacement_in(const char *name,
                                   const struct address_change *change)
@@ -36,11 +31,11 @@ static const char *replacement_in(const char *name,
         return address;
     if (strncmp(name, "ETCD_LISTEN_", strlen("ETCD_LISTEN_")) != 0)
         return NULL;
-    if (listens_on_loopback(change->to))
+    if (managed_is_loopback(change->to->address))
         return address;
     /* When the host leaves a loopback address, only the listeners that require
      * a client certificate or a token are opened to the network. */
-    if (listens_on_loopback(change->from))
+    if (managed_is_loopback(change->from->address))
         return strcmp(name, "ETCD_LISTEN_CLIENT_URLS") == 0 ||
                        strcmp(name, "ETCD_LISTEN_PEER_URLS") == 0 ||
                        strcmp(name, "ETCD_LISTEN_JOIN_URLS") == 0

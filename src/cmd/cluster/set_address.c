@@ -53,9 +53,7 @@ static enum locality locality_of(const char *address)
         if (fd >= 0 && best != ON_INTERFACE &&
             bind(fd, at->ai_addr, at->ai_addrlen) == 0 &&
             connect(fd, at->ai_addr, at->ai_addrlen) == 0)
-            best = strncmp(text, "127.", 4) == 0 || strcmp(text, "::1") == 0
-                       ? ONLY_LOOPBACK
-                       : ON_INTERFACE;
+            best = managed_is_loopback(text) ? ONLY_LOOPBACK : ON_INTERFACE;
         if (fd >= 0)
             (void)close(fd);
     }
@@ -70,8 +68,7 @@ static int check_new_address(const struct move *move, struct errmsg *msg)
     int err;
 
     /* Debian maps the host's name to 127.0.1.1, although DNS may have its real address. */
-    if (locality == ONLY_LOOPBACK &&
-        strcmp(managed_listen_address(&move->host), address) != 0)
+    if (locality == ONLY_LOOPBACK && !managed_is_loopback(address))
         (void)fprintf(stderr,
                       "Warning: on this host, %s resolves only to a loopback "
                       "address. The other hosts must resolve it to this one; "
@@ -79,8 +76,7 @@ static int check_new_address(const struct move *move, struct errmsg *msg)
                       address);
     if (strcmp(address, move->old.address) == 0)
         return 0;
-    if (strcmp(managed_listen_address(&move->host), address) == 0 &&
-        strcmp(managed_listen_address(&move->old), move->old.address) != 0)
+    if (managed_is_loopback(address) && !managed_is_loopback(move->old.address))
         return err_set(
             msg, ERR_INVALID,
             "%s is a loopback address, which other hosts cannot reach",

@@ -35,7 +35,7 @@ static void put_urls(const struct new_host *new, struct buf *out)
     const char *listen = managed_listen_address(host);
     int peer_port = host->port + MANAGED_PEER_PORT;
     char *metrics =
-        managed_url(strcmp(listen, "0.0.0.0") == 0 ? "127.0.0.1" : listen,
+        managed_url(managed_is_loopback(listen) ? listen : "127.0.0.1",
                     host->port + MANAGED_METRICS_PORT);
 
     buf_printf(out, "\n# Listeners.\n");

@@ -65,15 +65,16 @@ char *managed_url(const char *address, int port)
                : mem_printf("https://%s:%d", address, port);
 }
 
+bool managed_is_loopback(const char *address)
+{
+    return (strncmp(address, "127.", 4) == 0 &&
+            address[strspn(address, "0123456789.")] == '\0') ||
+           strcmp(address, "::1") == 0 || strcmp(address, "localhost") == 0;
+}
+
 const char *managed_listen_address(const struct managed_host *host)
 {
-    const char *address = host->address;
-    bool is_loopback = (strncmp(address, "127.", 4) == 0 &&
-                        address[strspn(address, "0123456789.")] == '\0') ||
-                       strcmp(address, "::1") == 0 ||
-                       strcmp(address, "localhost") == 0;
-
-    return is_loopback ? address : "0.0.0.0";
+    return managed_is_loopback(host->address) ? host->address : "0.0.0.0";
 }
 
 bool managed_is_hex(const char *text)
