@@ -1,5 +1,5 @@
-/* Defines the defaults that both the configuration and another module use. The other
- * defaults are in cmd/config. */
+/* Defines the defaults that several modules use. The configuration's other defaults are
+ * in cmd/config. */
 #ifndef CHORAD_BASE_DEFAULTS_H
 #define CHORAD_BASE_DEFAULTS_H
 
@@ -15,5 +15,6 @@
 #define DEFAULT_CLIENT_URL "http://localhost:2379"
 #define DEFAULT_INITIAL_CLUSTER "default=" DEFAULT_PEER_URL
 #define DEFAULT_BACKUP_RETENTION "168h"
+#define DEFAULT_SETTINGS_FILE "/etc/default/chorad"
 
 #endif

@@ -1,6 +1,7 @@
 /* Runs "chorad backup list" and "verify" on this host's backup, unless another is given. */
 #include "restore.h"
 
+#include "chorad/base/defaults.h"
 #include "cmd/backup.h"
 
 static int run_on_host_backup(int (*run)(const struct options *options),
@@ -11,7 +12,7 @@ static int run_on_host_backup(int (*run)(const struct options *options),
     int code;
 
     if (!location_is_given(given) &&
-        env_file_read("/etc/default/chorad", &settings, NULL) == 0) {
+        env_file_read(DEFAULT_SETTINGS_FILE, &settings, NULL) == 0) {
         options.backup.url = env_list_get(&settings, "ETCD_BACKUP_URL");
         restore_take_s3_settings(&settings, &options.backup);
     }

@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/defaults.h"
 #include "chorad/base/file.h"
 #include "chorad/base/file_lock.h"
 #include "chorad/base/quote.h"
@@ -23,7 +24,7 @@
 static void use_system_paths(struct site *site)
 {
     site->root = mem_strdup("/etc/chorad");
-    site->settings = mem_strdup("/etc/default/chorad");
+    site->settings = mem_strdup(DEFAULT_SETTINGS_FILE);
     site->data_dir = mem_strdup("/var/lib/chorad");
     /* /run/systemd/system exists if systemd is running; see sd_booted(3). The
      * service user exists if chorad's package is installed. */

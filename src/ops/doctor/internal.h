@@ -8,7 +8,6 @@
 /* The WAL allocates its files whole, and needs one more than it writes to. */
 #define WAL_FILE_BYTES 64e6
 #define FREE_INODES_MIN 100
-#define SETTINGS_FILE "/etc/default/chorad"
 
 struct diagnosis {
     const struct doctor_cluster *cluster;

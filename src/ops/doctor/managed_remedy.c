@@ -1,6 +1,8 @@
 /* Builds the remedies that differ on a managed cluster. */
 #include "internal.h"
 
+#include "chorad/base/defaults.h"
+
 #include <inttypes.h>
 
 #define SYSTEM_ROOT "/etc/chorad"
@@ -143,7 +145,7 @@ const char *remedy_where_to_set(struct diagnosis *d, member_set set)
     while ((member = set_take(d, &set)) != NULL) {
         const char *root = host_root(d, member);
         const char *file = root == NULL || strcmp(root, SYSTEM_ROOT) == 0
-                               ? SETTINGS_FILE
+                               ? DEFAULT_SETTINGS_FILE
                                : diagnosis_format(d, "%s/chorad.env", root);
 
         if (root != NULL && strstr(files, file) == NULL)

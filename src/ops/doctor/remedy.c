@@ -3,6 +3,7 @@
  * a member is quoted or checked. */
 #include "internal.h"
 
+#include "chorad/base/defaults.h"
 #include "chorad/base/quote.h"
 #include "chorad/base/url.h"
 
@@ -153,6 +154,6 @@ struct finding remedy_change_settings(struct diagnosis *d,
     return remedy_restart(
         d, finding, set,
         script != NULL
-            ? diagnosis_format(d, "(echo%s) >> " SETTINGS_FILE, script)
+            ? diagnosis_format(d, "(echo%s) >> " DEFAULT_SETTINGS_FILE, script)
             : NULL);
 }
