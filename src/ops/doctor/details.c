@@ -79,15 +79,13 @@ static char *find_detail(struct arena *arena,
     return copy;
 }
 
-static void add_listen_urls(struct doctor_member *member, const char *flag,
-                            bool peer)
+static void add_listen_urls(struct arena *arena, struct doctor_member *member,
+                            const char *flag, bool peer)
 {
-    struct arena arena = {0};
-    char *rest = find_detail(&arena, member, flag);
+    char *rest = find_detail(arena, member, flag);
 
     while (rest != NULL)
         doctor_add_exposure(member, strsep(&rest, ","), peer);
-    arena_close(&arena);
 }
 
 void doctor_set_details(struct doctor_member *member, const char *text)
@@ -100,10 +98,10 @@ void doctor_set_details(struct doctor_member *member, const char *text)
     for (; *c != '\0'; c++)
         if (*c != '\n' && (*c < ' ' || *c > '~'))
             *c = '?';
-    add_listen_urls(member, "listen-console-urls", false);
-    add_listen_urls(member, "listen-client-http-urls", false);
-    add_listen_urls(member, "listen-client-urls", false);
-    add_listen_urls(member, "listen-peer-urls", true);
+    add_listen_urls(&arena, member, "listen-console-urls", false);
+    add_listen_urls(&arena, member, "listen-client-http-urls", false);
+    add_listen_urls(&arena, member, "listen-client-urls", false);
+    add_listen_urls(&arena, member, "listen-peer-urls", true);
     member->advertised_peer_urls = doctor_text_of(
         find_detail(&arena, member, "initial-advertise-peer-urls"));
     arena_close(&arena);
