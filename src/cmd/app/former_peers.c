@@ -7,7 +7,9 @@
 #include "chorad/config.h"
 #include "chorad/data_dir.h"
 
+#include <ifaddrs.h>
 #include <netdb.h>
+#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -58,17 +60,41 @@ static int read_former_peers(const char *dir, struct config_member **members,
                                dir, name);
 }
 
-/* Returns whether the connection has the same IP address at both ends, which
- * shows that it leads to this host. */
+static bool is_interface_address(struct in_addr ip)
+{
+    struct ifaddrs *all;
+    bool found = false;
+
+    if (getifaddrs(&all) != 0)
+        return false;
+    for (const struct ifaddrs *at = all; at != NULL && !found;
+         at = at->ifa_next) {
+        const struct sockaddr_in *own = (const void *)at->ifa_addr;
+
+        found = own != NULL && own->sin_family == AF_INET &&
+                own->sin_addr.s_addr == ip.s_addr;
+    }
+    freeifaddrs(all);
+    return found;
+}
+
+/* Returns whether the connection's remote address is one of this host's. Equal
+ * addresses at both ends show that. In IPv4, however, Linux connects to 127.0.1.1
+ * or to a secondary address from the interface's primary address. */
 static bool leads_to_this_host(int fd)
 {
     struct sockaddr_storage ends[2] = {{0}};
     socklen_t sizes[2] = {sizeof(ends[0]), sizeof(ends[1])};
+    const struct sockaddr_in *remote = (const void *)&ends[1];
     char texts[2][ADDRESS_TEXT_MAX];
 
     if (getsockname(fd, (struct sockaddr *)&ends[0], &sizes[0]) != 0 ||
         getpeername(fd, (struct sockaddr *)&ends[1], &sizes[1]) != 0)
         return false;
+    if (ends[1].ss_family == AF_INET &&
+        (ntohl(remote->sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET ||
+         is_interface_address(remote->sin_addr)))
+        return true;
     for (size_t i = 0; i < 2; i++)
         if (getnameinfo((struct sockaddr *)&ends[i], sizes[i], texts[i],
                         sizeof(texts[i]), NULL, 0, NI_NUMERICHOST) != 0)

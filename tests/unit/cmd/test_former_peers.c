@@ -11,12 +11,13 @@
 
 #include <cmocka.h>
 
-/* Lists one peer at 127.0.0.1, where a socket listens. The host's own peer port is that
- * socket's plus `port_offset`. */
-static int check_beside_listener(struct managed_host host, int port_offset)
+/* Lists one peer at the loopback address `ip`, where a socket listens. The host's own peer
+ * port is that socket's plus `port_offset`. */
+static int check_with_peer_at(const char *ip, struct managed_host host,
+                              int port_offset)
 {
     struct sockaddr_in address = {.sin_family = AF_INET,
-                                  .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+                                  .sin_addr.s_addr = inet_addr(ip)};
     socklen_t size = sizeof(address);
     char dir[] = "/tmp/former-peers-XXXXXX";
     struct errmsg msg = {""};
@@ -30,7 +31,7 @@ static int check_beside_listener(struct managed_host host, int port_offset)
     assert_int_equal(listen(fd, 1), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &size), 0);
     assert_non_null(mkdtemp(dir));
-    peers = mem_printf("a=https://127.0.0.1:%d", ntohs(address.sin_port));
+    peers = mem_printf("a=https://%s:%d", ip, ntohs(address.sin_port));
     assert_int_equal(managed_file_write(dir, MANAGED_PEERS, peers, &msg), 0);
     host.port = ntohs(address.sin_port) - MANAGED_PEER_PORT + port_offset;
 
@@ -42,11 +43,21 @@ static int check_beside_listener(struct managed_host host, int port_offset)
     return err;
 }
 
+static int check_beside_listener(struct managed_host host, int port_offset)
+{
+    return check_with_peer_at("127.0.0.1", host, port_offset);
+}
+
 static void own_member_does_not_count(void **state)
 {
     (void)state;
     assert_int_equal(
         check_beside_listener((struct managed_host){.address = "m1"}, 0), 0);
+    /* A connection to this address comes from 127.0.0.1. */
+    assert_int_equal(check_with_peer_at("127.0.1.1",
+                                        (struct managed_host){.address = "m1"},
+                                        0),
+                     0);
 }
 
 static void other_member_on_this_host_counts(void **state)
