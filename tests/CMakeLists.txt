@@ -46,6 +46,7 @@ foreach(source ${unit_tests})
 endforeach()
 
 target_link_options(test_apply_faults PRIVATE LINKER:--wrap=store_get)
+target_link_options(test_service_watch_damage PRIVATE LINKER:--wrap=mvcc_changes)
 
 # They read files of the source tree.
 set_tests_properties(unit.test_startup_decide unit.test_member_status
@@ -59,7 +60,7 @@ endforeach()
 # gRPC's own library is the client of the server's tests.
 foreach(stem test_rpc_transport test_rpc_admit test_rpc_source test_service_passwords
     test_service_kv test_service_watch test_service_lease test_service_lock
-    test_service_auth test_service_admin)
+    test_service_auth test_service_admin test_service_watch_damage)
   target_link_libraries(${stem} PRIVATE grpc_core)
 endforeach()
 

@@ -36,6 +36,13 @@ void watch_leave_behind(struct watcher *watcher)
         stream->shard->crowded = false;
 }
 
+void watch_mark_dead(struct watcher *watcher)
+{
+    watch_leave_behind(watcher);
+    watcher->state = WATCHER_DEAD;
+    list_add_first(&watcher->stream->unsynced, &watcher->waiting);
+}
+
 void watch_schedule(struct watch_shard *shard)
 {
     if (shard->catching_up || list_is_empty(&shard->behind))
@@ -43,6 +50,27 @@ void watch_schedule(struct watch_shard *shard)
     shard->catching_up = true;
     shard->catch_up.run = watch_catch_up;
     rpc_post(shard->rpc, &shard->catch_up);
+}
+
+void watch_read_failed(struct watch_shard *shard, int64_t rev, int err)
+{
+    /* The next watch_choose_group cancels the affected watchers. */
+    if (err == ERR_COMPACTED)
+        return;
+    LIST_FOR_EACH (at, &shard->behind) {
+        struct watch_stream *stream = stream_of_behind(at);
+
+        LIST_FOR_EACH (link, &stream->behind) {
+            struct watcher *w = watcher_of_waiting(link);
+
+            if (w->next_rev != rev)
+                continue;
+            /* The stream is freed only after its queued responses are sent. No
+             * scan may repeat the read meanwhile. */
+            watch_mark_dead(w);
+            rpc_finish(stream->call, err);
+        }
+    }
 }
 
 struct scan {
@@ -217,9 +245,9 @@ static bool run_scan(struct watch_shard *shard)
     watch_end_group(&scan.group, err == 0 ? next : from);
     if (scan.large_rev == from)
         watch_large_begin(shard, from);
-    /* After ERR_COMPACTED, the next watch_choose_group cancels the affected
-     * watchers. */
-    return err >= 0 || err == ERR_COMPACTED;
+    if (err < 0)
+        watch_read_failed(shard, from, err);
+    return true;
 }
 
 /* Runs one scan, or one step of a large revision (large.h), and posts itself
@@ -229,16 +257,11 @@ void watch_catch_up(struct loop_task *task)
 {
     struct watch_shard *shard =
         container_of(task, struct watch_shard, catch_up);
-    bool more;
 
     shard->catching_up = false;
-    if (shard->large != NULL) {
-        int err = watch_large_step(shard);
-
-        more = err == 0 || err == ERR_COMPACTED;
-    } else {
-        more = run_scan(shard);
-    }
-    if (more)
-        watch_schedule(shard);
+    if (shard->large != NULL)
+        watch_large_step(shard);
+    else if (!run_scan(shard))
+        return;
+    watch_schedule(shard);
 }

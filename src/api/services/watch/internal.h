@@ -284,6 +284,11 @@ void watch_note_served(struct watcher *watcher);
 void watch_fall_behind(struct watcher *watcher, int64_t next_rev);
 /* Removes the watcher from the lagging list. Does not change its state. */
 void watch_leave_behind(struct watcher *watcher);
+/* Makes a lagging watcher dead. The caller notifies the client. */
+void watch_mark_dead(struct watcher *watcher);
+/* Handles a failed read of the changes from `rev` on. Unless `err` is ERR_COMPACTED, it
+ * ends the streams of the lagging watchers at `rev` with that error. */
+void watch_read_failed(struct watch_shard *shard, int64_t rev, int err);
 /* Posts watch_catch_up to the shard, if a watcher lags and it is not already posted. */
 void watch_schedule(struct watch_shard *shard);
 void watch_catch_up(struct loop_task *task);

@@ -216,24 +216,26 @@ static void send_to_target(struct large_target *target)
     release_responses(target);
 }
 
-int watch_large_step(struct watch_shard *shard)
+void watch_large_step(struct watch_shard *shard)
 {
     struct watch_large *large = shard->large;
 
     if (list_is_empty(&shard->behind)) {
         watch_large_drop(shard);
-        return 0;
+        return;
     }
     if (!large->measured) {
+        int64_t rev = large->rev;
         int err = measure_chunk(large);
 
-        if (err < 0)
+        if (err < 0) {
             watch_large_drop(shard);
-        return err;
+            watch_read_failed(shard, rev, err);
+        }
+        return;
     }
     for (size_t i = 0; i < WATCH_CATCH_UP_MAX && large->sent < large->n; i++)
         send_to_target(&large->targets[large->sent++]);
     if (large->sent == large->n)
         end_large(large, large->rev + 1);
-    return 0;
 }

@@ -18,8 +18,8 @@
  * stream is over its send budget. They have `in_round` set until that ends, and the
  * shard runs no other scan. */
 void watch_large_begin(struct watch_shard *shard, int64_t rev);
-/* Does a bounded part of the work. Errors as for mvcc_changes. */
-int watch_large_step(struct watch_shard *shard);
+/* Does a bounded part of the work. A failed read abandons the delivery. */
+void watch_large_step(struct watch_shard *shard);
 /* Removes a watcher that is about to be freed from the delivery in progress. */
 void watch_large_forget(struct watcher *watcher);
 /* Abandons the delivery, if there is one. */

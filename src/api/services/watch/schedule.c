@@ -32,9 +32,7 @@ static void end_watcher(struct watcher *watcher)
     struct watch_response response = {
         .id = watcher->id, .canceled = true, .compact_rev = compacted};
 
-    watch_leave_behind(watcher);
-    watcher->state = WATCHER_DEAD;
-    list_add_first(&watcher->stream->unsynced, &watcher->waiting);
+    watch_mark_dead(watcher);
     watch_response(watcher->stream, &response);
 }
 
