@@ -177,13 +177,15 @@ static int use_pair(SSL_CTX *ctx, const struct pair *pair, struct errmsg *msg)
 /* ---- resumption ---------------------------------------------------------- */
 
 /* Ignores a ticket whose client certificate has expired. This forces a full
- * handshake, which rejects that certificate with the right alert. */
+ * handshake, which rejects that certificate with the right alert. A client
+ * whose intermediates a recheck needs also gets a full handshake. */
 static SSL_TICKET_RETURN judge_ticket(SSL *ssl, SSL_SESSION *resumed,
                                       const unsigned char *name,
                                       size_t name_len, SSL_TICKET_STATUS status,
                                       void *arg)
 {
-    const X509 *cert;
+    const struct tls_session *session = session_of(ssl);
+    X509 *cert;
 
     (void)name;
     (void)name_len;
@@ -192,7 +194,8 @@ static SSL_TICKET_RETURN judge_ticket(SSL *ssl, SSL_SESSION *resumed,
         return SSL_TICKET_RETURN_IGNORE_RENEW;
     cert = SSL_SESSION_get0_peer(resumed);
     if (cert != NULL &&
-        session_of(ssl)->now_s > time_from_asn1(X509_get0_notAfter(cert)))
+        (session->now_s > time_from_asn1(X509_get0_notAfter(cert)) ||
+         !verify_allows_resumption(session, cert)))
         return SSL_TICKET_RETURN_IGNORE_RENEW;
     return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE
                                         : SSL_TICKET_RETURN_USE_RENEW;

@@ -200,6 +200,9 @@ int hello_choose(SSL *ssl, const uint8_t **out, uint8_t *out_len,
 
 /* For SSL_CTX_set_cert_verify_callback. */
 int verify_peer(X509_STORE_CTX *store_ctx, void *arg);
+/* False if a session resumed with the client certificate `leaf` would fail its
+ * recheck. A ticket holds no intermediates, so the CA file must have them. */
+bool verify_allows_resumption(const struct tls_session *session, X509 *leaf);
 
 /* ---- chain.c ------------------------------------------------------------- */
 

@@ -165,30 +165,45 @@ uint64_t tls_recheck_ms(const struct tls_session *session)
                                      : 0;
 }
 
+static int check_again(const struct tls_session *session,
+                       const struct context *context, X509 *leaf,
+                       STACK_OF(X509) * presented, int64_t now_s,
+                       struct errmsg *msg)
+{
+    X509_STORE_CTX *ctx = X509_STORE_CTX_new();
+    int err = ERR_NOMEM;
+
+    if (ctx != NULL &&
+        X509_STORE_CTX_init(ctx, context->store, leaf, presented) == 1) {
+        err = check_chain(ctx, session, now_s, msg);
+        if (err == 0)
+            err = check_revoked(ctx, context, msg);
+    }
+    X509_STORE_CTX_free(ctx);
+    return err;
+}
+
+bool verify_allows_resumption(const struct tls_session *session, X509 *leaf)
+{
+    const struct context *context = session->context;
+
+    return context->settings.recheck_ms == 0 ||
+           check_again(session, context, leaf, NULL, session->now_s, NULL) == 0;
+}
+
 int tls_recheck(const struct tls_session *session, struct tls *tls,
                 int64_t now_s, struct errmsg *msg)
 {
     struct context *context;
-    X509_STORE_CTX *ctx;
-    int err = ERR_NOMEM;
+    int err;
 
     /* The session has no verified certificate: none was required, or
      * verification is disabled. */
     if (session->identity == NULL)
         return 0;
     context = tls_context(tls);
-    ctx = X509_STORE_CTX_new();
-    /* A resumed session has only the leaf, because a ticket holds no
-     * intermediates. If the chain needs them, this check fails. */
-    if (ctx != NULL &&
-        X509_STORE_CTX_init(ctx, context->store,
-                            SSL_get0_peer_certificate(session->ssl),
-                            SSL_get_peer_cert_chain(session->ssl)) == 1) {
-        err = check_chain(ctx, session, now_s, msg);
-        if (err == 0)
-            err = check_revoked(ctx, context, msg);
-    }
-    X509_STORE_CTX_free(ctx);
+    err = check_again(session, context, SSL_get0_peer_certificate(session->ssl),
+                      SSL_get_peer_cert_chain(session->ssl), now_s, msg);
     context_unref(context);
     return err;
 }

@@ -337,6 +337,70 @@ static void the_search_is_bounded(void **state)
     expect(&maze, 61, false);
 }
 
+/* Connects with the ticket, if there is one, and replaces it with a new one. The session
+ * must pass a recheck until its certificates expire. Returns whether it was resumed. */
+static bool connect_and_recheck(struct tls *server, struct tls *client,
+                                SSL_SESSION **ticket)
+{
+    struct tls_wire wire;
+    SSL *ssl;
+    bool resumed;
+
+    tls_wire_open(&wire, server, client, "127.0.0.1");
+    ssl = wire.client.session->ssl;
+    (void)SSL_clear_options(ssl, SSL_OP_NO_TICKET);
+    assert_int_equal(SSL_set_session(ssl, *ticket), 1);
+    tls_wire_play(&wire);
+    assert_int_equal(wire.server.err, 0);
+    assert_int_equal(
+        tls_recheck(wire.server.session, server, FIXTURE_NOW, NULL), 0);
+    assert_int_equal(tls_recheck(wire.server.session, server,
+                                 FIXTURE_NOW + 91 * FIXTURE_DAY, NULL),
+                     ERR_INVALID);
+    SSL_SESSION_free(*ticket);
+    *ticket = SSL_get1_session(ssl);
+    resumed = SSL_session_reused(ssl) == 1;
+    tls_finish(wire.client.session);
+    tls_wire_close(&wire);
+    return resumed;
+}
+
+/* `flags` are those of the intermediate in the client's chain. */
+static bool resumes_with_rechecks(unsigned flags, const char *version)
+{
+    const struct scenario scenario = {"intermediate",
+                                      {{"ca", 0, 0, CA, TRUSTED},
+                                       {"middle", 1, 0, CA, flags},
+                                       {"leaf", LEAF_KEY, 1, HOST, 0}}};
+    struct tls_settings server = tls_fixture_server(&tls_files);
+    struct tls_settings client = tls_fixture_client(&tls_files, "leaf");
+    SSL_SESSION *ticket = NULL;
+    struct tls *tls[2];
+    bool resumed;
+
+    write_files(scenario.certs, -1);
+    server.trusted_ca_file = tls_fixture_path(&tls_files, "trusted.pem");
+    server.recheck_ms = 1000;
+    client.max_version = version;
+    tls[0] = tls_fixture_tls(&server);
+    tls[1] = tls_fixture_tls(&client);
+    assert_false(connect_and_recheck(tls[0], tls[1], &ticket));
+    resumed = connect_and_recheck(tls[0], tls[1], &ticket);
+    SSL_SESSION_free(ticket);
+    tls_close(tls[0]);
+    tls_close(tls[1]);
+    return resumed;
+}
+
+static void a_client_with_a_ticket_passes_rechecks(void **state)
+{
+    (void)state;
+    assert_true(resumes_with_rechecks(TRUSTED, "TLS1.3"));
+    assert_true(resumes_with_rechecks(TRUSTED, "TLS1.2"));
+    assert_false(resumes_with_rechecks(PRESENTED, "TLS1.3"));
+    assert_false(resumes_with_rechecks(PRESENTED, "TLS1.2"));
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -344,6 +408,7 @@ int main(void)
         TLS_TEST(every_rule_applies_to_searched_paths),
         TLS_TEST(a_new_ca_key_revokes_certificates_of_the_old_one),
         TLS_TEST(the_search_is_bounded),
+        TLS_TEST(a_client_with_a_ticket_passes_rechecks),
     };
     int failed;
 
