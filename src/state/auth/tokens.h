@@ -58,6 +58,8 @@ int jwt_identify(struct jwt *jwt, struct bytes token, uint64_t wall_ns,
 
 /* ---- tokens.c ---- */
 
+/* Revokes the user's simple tokens. Call it before the auth revision is incremented:
+ * auth_identify could otherwise pair a revoked token with the new revision. */
 void tokens_forget_user(struct auth_tokens *tokens, struct bytes user);
 void tokens_forget_all(struct auth_tokens *tokens);
 

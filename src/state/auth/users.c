@@ -174,14 +174,14 @@ int auth_user_delete(struct auth *auth, struct bytes name)
         return ERR_AUTH_MGMT;
     if (!there)
         return ERR_USER_NOT_FOUND;
+    /* The old tokens must not identify a new user of the same name. */
+    tokens_forget_user(auth->tokens, name);
     auth_lock_write(auth);
     store_delete(auth->store, STORE_AUTH_USERS, name);
     user_free(auth->users.items[at]);
     named_remove(&auth->users, at);
     auth_bump(auth);
     auth_unlock(auth);
-    /* The old tokens must not identify a new user of the same name. */
-    tokens_forget_user(auth->tokens, name);
     log_info("deleted a user", LOG_BYTES("user-name", name.data, name.len));
     return 0;
 }
@@ -201,9 +201,9 @@ int auth_user_set_password(struct auth *auth, struct bytes name,
         user_free(user);
         return err;
     }
-    change_user(auth, user);
     /* Simple tokens that were issued for the old password must stop working. */
     tokens_forget_user(auth->tokens, name);
+    change_user(auth, user);
     log_info("changed the password of a user",
              LOG_BYTES("user-name", name.data, name.len));
     return 0;
