@@ -375,7 +375,8 @@ int store_copy_file(const char *path, const char *dir, struct errmsg *msg);
 /* Step 1: flushes, pauses the flush thread, ends jobs with ERR_CANCELED, and renames
  * the file of `with` over this store's file. A restart then finds the contents of
  * `with`, which must be stopped and have its own directory. After an error either file
- * may be in place, but it is complete. Blocks; call it on a worker. */
+ * may be in place, but it is complete. If the rename or its sync fails, so does the store.
+ * Blocks; call it on a worker. */
 int store_replace(struct store *store, struct store *with, struct errmsg *msg);
 /* Step 2, on the loop thread: switches new reads to the contents of `with` and resumes
  * flushing. Open reads finish on the old file. `with` then owns the old file, and a

@@ -40,8 +40,12 @@ static void move_lock(const struct store *store, const struct store *with)
 
 int store_replace(struct store *store, struct store *with, struct errmsg *msg)
 {
-    int err = store_claim_file(store, true, msg);
+    struct errmsg own;
+    int err;
 
+    if (msg == NULL)
+        msg = &own;
+    err = store_claim_file(store, true, msg);
     if (err < 0)
         return err;
     err = store_flush_wait(store);
@@ -67,6 +71,9 @@ int store_replace(struct store *store, struct store *with, struct errmsg *msg)
         move_lock(store, with);
         return 0;
     }
+    /* The old file must not be written again. Its page check may be incomplete,
+     * and it may already have been replaced. */
+    store_fail(store, err, msg);
     store_unpark(store);
     store_release_file(store);
     return err;
