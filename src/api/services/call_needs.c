@@ -81,8 +81,11 @@ enum health_need call_need(struct rpc_call *call)
 /* The list has the unary calls that can be redirected and that retry.go of
  * etcd's client marks as repeatable. Watch and LeaseKeepAlive streams need no
  * long hold (hold_time.h), because the client reopens them any number of times.
- * Authenticate is treated as repeated only if it has a deadline: without one,
- * it is taken to be part of opening a stream.
+ *
+ * Authenticate is not repeatable, so on etcd it fails after one timeout without
+ * a quorum. With a deadline it still gets the long hold, so that a login can wait
+ * for a member's startup as it does on etcd. Without a deadline, it is taken to
+ * be part of opening a stream.
  *
  * Without a leader, etcd fails a proposal with DEADLINE_EXCEEDED, after which
  * the client repeats even a write. A read-only Txn is not a proposal, so it
