@@ -381,14 +381,17 @@ static void put_snapshot_message(struct buf *out, const struct raft_message *m)
     buf_append(out, WIRE_CHUNK_END, sizeof(WIRE_CHUNK_END) - 1);
 }
 
-/* Fails a refused or canceled upload. It runs from a timer, so that the node is
- * not reentered. */
-static void on_refused(struct net_timer *timer)
+/* A refused or canceled upload fails from a timer, so that the node is not
+ * reentered. */
+static void on_no_member(struct net_timer *timer)
 {
-    struct upload *u = container_of(timer, struct upload, timer);
+    fail_upload(container_of(timer, struct upload, timer), "no such member");
+}
 
-    fail_upload(u, u->peer != NULL ? "another snapshot is being sent"
-                                   : "no such member");
+static void on_second_upload(struct net_timer *timer)
+{
+    fail_upload(container_of(timer, struct upload, timer),
+                "another snapshot is being sent");
 }
 
 static void on_upload_start(struct net_timer *timer)
@@ -423,13 +426,16 @@ void peers_send_snapshot(struct peers *peers, struct raft_message *message,
     u->source =
         (struct source){.got = on_got, .freed = on_source_freed, .arg = u};
     source_open(&u->source, &peers->net, fd, u->room + WIRE_CHUNK_HEAD);
-    u->timer.due =
-        peer != NULL && peer->upload == NULL ? on_upload_start : on_refused;
-    net_timer_set(&peers->net, &u->timer, 0);
-    if (peer != NULL && peer->upload == NULL) {
+    if (peer == NULL) {
+        u->timer.due = on_no_member;
+    } else if (peer->upload != NULL) {
+        u->timer.due = on_second_upload;
+    } else {
+        u->timer.due = on_upload_start;
         u->peer = peer;
         peer->upload = u;
     }
+    net_timer_set(&peers->net, &u->timer, 0);
     log_info("sending database snapshot", LOG_U64("snapshot-index", u->index),
              LOG_HEX("remote-peer-id", u->to));
 }
@@ -441,7 +447,7 @@ void upload_cancel(struct upload *u)
     /* The failure is reported from a timer, because the node may be calling
      * this through peers_remove. */
     net_timer_stop(&u->peers->net, &u->timer);
-    u->timer.due = on_refused;
+    u->timer.due = on_no_member;
     net_timer_set(&u->peers->net, &u->timer, 0);
 }
 
