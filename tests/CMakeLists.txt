@@ -48,6 +48,7 @@ endforeach()
 target_link_options(test_apply_faults PRIVATE LINKER:--wrap=store_get)
 target_link_options(test_service_watch_damage PRIVATE LINKER:--wrap=mvcc_changes)
 target_link_options(test_auth_revoke PRIVATE LINKER:--wrap=store_put)
+target_link_options(test_check_progress PRIVATE LINKER:--wrap=progress_meter_at)
 
 # They read files of the source tree.
 set_tests_properties(unit.test_startup_decide unit.test_member_status

@@ -13,7 +13,8 @@
 struct scan {
     struct check *check;
     struct keys keys;
-    int64_t *leases; /* sorted */
+    uint64_t total_records; /* of the key bucket, for the progress meter */
+    int64_t *leases;        /* sorted */
     size_t n_leases;
 };
 
@@ -85,7 +86,7 @@ static int check_key_record(void *arg, struct bytes key, struct bytes value)
 
     /* The meter is updated rarely, because each update can read the clock. */
     if (++c->records % 1024 == 0)
-        progress_meter_at(&c->meter, c->records, s->check->keys, c->records);
+        progress_meter_at(&c->meter, c->records, s->total_records, c->records);
     if (mvcc_decode_rev(key, &rev, &tombstone) < 0) {
         check_found(c,
                     "bucket key, after revision %" PRId64
@@ -109,6 +110,24 @@ static int check_key_record(void *arg, struct bytes key, struct bytes value)
     state->main = rev.main;
     state->sub = (uint32_t)rev.sub;
     return 0;
+}
+
+static int scan_key_records(struct scan *s)
+{
+    struct store_reader *reader;
+    int err = store_reader_open(s->check->place.store, &reader);
+
+    if (err < 0)
+        return err;
+    err = store_read_begin(reader);
+    if (err == 0) {
+        s->total_records = store_count(reader, STORE_KEY);
+        err = store_scan_once(reader, STORE_KEY, bytes_of("", 0),
+                              check_key_record, s);
+        store_read_end(reader);
+    }
+    store_reader_close(reader);
+    return err;
 }
 
 /* ---- leases ---- */
@@ -233,7 +252,7 @@ void check_keys(struct check *c)
 
     keys_open(&s.keys);
     tool_progress_meter(&c->meter, c->options, "checking keys");
-    err = store_load(c->place.store, STORE_KEY, check_key_record, &s);
+    err = scan_key_records(&s);
     if (err == 0)
         err = store_load(c->place.store, STORE_LEASE, collect_lease, &s);
     progress_meter_end(&c->meter);
