@@ -71,7 +71,7 @@ func (all *storedHosts) tokenFile(name string) string { return filepath.Join(all
 // useBinary selects the program for the host's commands, and for its member's next startup.
 func useBinary(h *harness.ManagedHost, program string) {
 	h.Binary = program
-	h.Command = fmt.Sprintf("set -a; . '%s/chorad.env'; exec '%s'", h.Dir, program)
+	h.Command = fmt.Sprintf("set -a; . '%s/chorad.env' && exec '%s'", h.Dir, program)
 }
 
 // writeStoredHosts leaves two voters, a host m3 that has joined but never started, and open

@@ -147,7 +147,7 @@ static void print_start_command(const struct site *site,
     (void)printf("Start the member, and keep it running. It then %s:\n",
                  host->is_founder ? "enables authentication"
                                   : "catches up and becomes a voter");
-    print_word("  (set -a; . ", site->settings, "; exec ");
+    print_word("  (set -a; . ", site->settings, " && exec ");
     print_word("", program != NULL ? program : "chorad", ")\n");
     free(program);
 }

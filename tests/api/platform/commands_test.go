@@ -58,5 +58,5 @@ func TestMissingLibraries(t *testing.T) {
 	without("curl", `exec "$0" backup list --backup-url s3://bucket`).Expect(t, 1, "Debian package libcurl")
 	without("curl", `"$0" doctor || true`).Expect(t, 0, `Debian\s+package\s+libcurl`)
 	without("none", `"$0" `+init).Expect(t, 0, "")
-	without("grpc", `set -a; . site/chorad.env; exec "$0"`).Expect(t, 1, "Debian package libgrpc")
+	without("grpc", `set -a; . site/chorad.env && exec "$0"`).Expect(t, 1, "Debian package libgrpc")
 }

@@ -48,7 +48,7 @@ func TestChecksum(t *testing.T) {
 func TestManagedCluster(t *testing.T) {
 	t.Parallel()
 	const (
-		startMember = "; (set -a; . /etc/default/chorad; exec etcd) >/log 2>&1 &"
+		startMember = "; (set -a; . /etc/default/chorad && exec etcd) >/log 2>&1 &"
 		admin       = ". /etc/chorad/etcdctl.env; "
 		value       = "a-value-that-gets-damaged"
 	)
