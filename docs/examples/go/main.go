@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -35,6 +36,9 @@ func main() {
 	flag.Parse()
 	if flag.NArg() != 1 {
 		log.Fatal("usage: agent [FLAGS] NAMESPACE")
+	}
+	if *ca == "" && (*cert != "" || *key != "") {
+		log.Fatal("--cert and --key need --cacert")
 	}
 	namespace := flag.Arg(0)
 
@@ -61,10 +65,8 @@ func main() {
 	})
 	defer client.Close()
 
-	var registry view
 	go retry("register", func() error { return register(client, namespace, *ttl) })
-	go retry("enable", func() error { return enable(client, namespace) })
-	retry("watch", func() error { return registry.follow(client) })
+	retry("watch", func() error { return follow(client) })
 }
 
 // retry repeats a task until it succeeds. A failed write may have been applied, so
@@ -79,6 +81,9 @@ func retry(name string, task func() error) {
 // register publishes the capability under a new lease, and renews that until it
 // fails. It revokes no lease, so watchers see no delete if the next call is in time.
 func register(client *clientv3.Client, namespace string, ttl int64) error {
+	if err := enable(client, namespace); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	lease, err := client.Grant(ctx, ttl)
@@ -158,61 +163,61 @@ func enable(client *clientv3.Client, namespace string) error {
 	}
 }
 
-// view is a copy of all capabilities at one revision. Revision 0 means that they
-// must be listed.
-type view struct {
-	Revision int64             `json:"revision"`
-	Keys     map[string]string `json:"keys"`
-}
-
-func (v *view) list(client *clientv3.Client) error {
+// follow lists the capabilities, and keeps that view current until the watch fails.
+func follow(client *clientv3.Client) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	listing, err := client.Get(ctx, capabilities, clientv3.WithPrefix())
 	if err != nil {
 		return err
 	}
-	v.Revision, v.Keys = listing.Header.Revision, map[string]string{}
+	view := map[string]string{}
 	for _, kv := range listing.Kvs {
-		v.Keys[string(kv.Key)] = string(kv.Value)
+		view[string(kv.Key)] = string(kv.Value)
 	}
-	v.changed()
-	return nil
-}
+	changed(view, listing.Header.Revision)
 
-// follow keeps the view current until the watch fails. The next call resumes it.
-func (v *view) follow(client *clientv3.Client) error {
-	if v.Revision == 0 {
-		if err := v.list(client); err != nil {
-			return err
-		}
+	// client.Watch resumes after a reconnect, even if the cluster's data was reset.
+	watching, stop := context.WithCancel(clientv3.WithRequireLeader(context.Background()))
+	defer stop()
+	watch, err := pb.NewWatchClient(client.ActiveConnection()).Watch(watching)
+	if err != nil {
+		return err
 	}
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(context.Background()))
-	defer cancel()
-	watch := client.Watch(ctx, capabilities, clientv3.WithPrefix(), clientv3.WithRev(v.Revision+1))
-	for response := range watch {
-		if err := response.Err(); err != nil {
-			if errors.Is(err, rpctypes.ErrCompacted) {
-				v.Revision = 0
-			}
+	// Recv reports why a Send failed.
+	_ = watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+		CreateRequest: &pb.WatchCreateRequest{
+			Key:           []byte(capabilities),
+			RangeEnd:      []byte(clientv3.GetPrefixRangeEnd(capabilities)),
+			StartRevision: listing.Header.Revision + 1,
+		}}})
+	for {
+		response, err := watch.Recv()
+		switch {
+		case err != nil:
 			return err
+		case response.CompactRevision != 0:
+			return rpctypes.ErrCompacted
+		case response.Canceled:
+			return errors.New(response.CancelReason)
 		}
 		for _, event := range response.Events {
 			if event.Type == clientv3.EventTypeDelete {
-				delete(v.Keys, string(event.Kv.Key))
+				delete(view, string(event.Kv.Key))
 			} else {
-				v.Keys[string(event.Kv.Key)] = string(event.Kv.Value)
+				view[string(event.Kv.Key)] = string(event.Kv.Value)
 			}
-			// The header's revision can be ahead of the events that have arrived.
-			v.Revision = event.Kv.ModRevision
 		}
-		v.changed()
+		// The header's revision can be ahead of the events that have arrived.
+		if n := len(response.Events); n > 0 {
+			changed(view, response.Events[n-1].Kv.ModRevision)
+		}
 	}
-	return errors.New("the watch was closed")
 }
 
 // changed is the place for the application's own work.
-func (v *view) changed() {
-	line, _ := json.Marshal(v) // Strings and numbers always encode.
+func changed(view map[string]string, revision int64) {
+	// Strings and numbers always encode.
+	line, _ := json.Marshal(map[string]any{"revision": revision, "keys": view})
 	fmt.Printf("%s\n", line)
 }

@@ -6,6 +6,7 @@ import itertools
 import json
 import logging
 import os
+import re
 import threading
 import time
 from collections.abc import Callable
@@ -24,6 +25,10 @@ GRPC_OPTIONS = [
     ("grpc.http2.max_pings_without_data", 0),  # Keep pinging during a quiet watch.
     ("grpc.max_receive_message_length", -1),  # A listing can exceed the default of 4 MiB.
 ]
+
+
+class Lost(Exception):
+    """The lease or the watch has ended."""
 
 
 def connect(args: argparse.Namespace, endpoint: str) -> Etcd3Client:
@@ -46,7 +51,7 @@ def retry(args: argparse.Namespace, name: str, task: Callable[[Etcd3Client], Non
         try:
             with connect(args, endpoint) as client:
                 return task(client)
-        except Exception as error:
+        except (grpc.RpcError, etcd3.exceptions.Etcd3Exception, Lost) as error:
             logging.warning("%s: %s (at %s)", name, describe(error), endpoint)
             time.sleep(1)
 
@@ -62,6 +67,7 @@ def register(client: Etcd3Client, namespace: str, ttl: int) -> None:
 
     It revokes no lease, so watchers see no delete if the next call is in time.
     """
+    enable(client, namespace)
     lease = client.lease(ttl)
     prefix = f"{CAPABILITIES}{namespace}/"
     fields = {
@@ -80,7 +86,7 @@ def register(client: Etcd3Client, namespace: str, ttl: int) -> None:
         now = datetime.now(timezone.utc).isoformat(timespec="seconds")
         client.put(prefix + "health", json.dumps(now), lease=lease)
         time.sleep(lease.ttl / 3)
-    raise RuntimeError("the lease is lost")
+    raise Lost("the lease is lost")
 
 
 def enable(client: Etcd3Client, namespace: str) -> None:
@@ -100,55 +106,43 @@ def enable(client: Etcd3Client, namespace: str) -> None:
             return
 
 
-class View:
-    """A copy of all capabilities at one revision. Revision 0 means that they must be listed."""
+def follow(client: Etcd3Client) -> None:
+    """Lists the capabilities, and keeps that view current until the watch fails.
 
-    def __init__(self) -> None:
-        self.revision = 0
-        self.keys: dict[bytes, bytes] = {}
-
-    def list(self, client: Etcd3Client) -> None:
-        listing = client.get_prefix_response(CAPABILITIES)
-        self.keys = {kv.key: kv.value for kv in listing.kvs}
-        self.revision = listing.header.revision
-        self.changed()
-
-    def follow(self, client: Etcd3Client) -> None:
-        """Keeps the view current until the watch fails. The next call resumes it."""
-        if self.revision == 0:
-            self.list(client)
-        prefix = CAPABILITIES.encode()
-        request = etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(
-            key=prefix, range_end=etcd3.utils.increment_last_byte(prefix),
-            start_revision=self.revision + 1))
-        # watch_prefix() cannot require a leader, and does not report a refused watch.
-        metadata = [("hasleader", "true"), *(client.metadata or [])]
-        watch = etcdrpc.WatchStub(client.channel).Watch(iter([request]), metadata=metadata)
-        for response in watch:
-            if response.compact_revision:
-                self.revision = 0
-                raise RuntimeError("required revision has been compacted")
-            if response.canceled:
-                raise RuntimeError(response.cancel_reason)
-            for event in response.events:
-                if event.type == event.DELETE:
-                    self.keys.pop(event.kv.key, None)
-                else:
-                    self.keys[event.kv.key] = event.kv.value
-                # The header's revision can be ahead of the events that have arrived.
-                self.revision = event.kv.mod_revision
-            if response.events:
-                self.changed()
-        raise RuntimeError("the watch was closed")
-
-    def changed(self) -> None:
-        """The place for the application's own work."""
-        keys = {key.decode(errors="replace"): value.decode(errors="replace")
-                for key, value in self.keys.items()}
-        print(json.dumps({"revision": self.revision, "keys": keys}), flush=True)
+    It avoids watch_prefix(), which cannot require a leader or report a refused watch.
+    """
+    listing = client.get_prefix_response(CAPABILITIES)
+    view = {kv.key: kv.value for kv in listing.kvs}
+    changed(view, listing.header.revision)
+    prefix = CAPABILITIES.encode()
+    request = etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(
+        key=prefix, range_end=etcd3.utils.increment_last_byte(prefix),
+        start_revision=listing.header.revision + 1))
+    metadata = [("hasleader", "true"), *(client.metadata or [])]
+    for response in etcdrpc.WatchStub(client.channel).Watch(iter([request]), metadata=metadata):
+        if response.compact_revision:
+            raise Lost("required revision has been compacted")
+        if response.canceled:
+            raise Lost(response.cancel_reason)
+        for event in response.events:
+            if event.type == event.DELETE:
+                view.pop(event.kv.key, None)
+            else:
+                view[event.kv.key] = event.kv.value
+        # The header's revision can be ahead of the events that have arrived.
+        if response.events:
+            changed(view, response.events[-1].kv.mod_revision)
+    raise Lost("the watch was closed")
 
 
-def main() -> None:
+def changed(view: dict[bytes, bytes], revision: int) -> None:
+    """The place for the application's own work."""
+    keys = {key.decode(errors="replace"): value.decode(errors="replace")
+            for key, value in view.items()}
+    print(json.dumps({"revision": revision, "keys": keys}), flush=True)
+
+
+def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--endpoints", default="localhost:2379",
                         help="HOST:PORT of each member, with commas")
@@ -160,14 +154,28 @@ def main() -> None:
                         help="seconds until a dead agent's health key disappears")
     parser.add_argument("namespace")
     args = parser.parse_args()
+    if not all(re.fullmatch(r"[^/]+:\d+", endpoint) for endpoint in args.endpoints.split(",")):
+        parser.error("each endpoint must be HOST:PORT")
+    if (args.cert or args.key) and not args.cacert:
+        parser.error("--cert and --key need --cacert")
+    if args.user and "REGISTRY_PASSWORD" not in os.environ:
+        parser.error("--user needs REGISTRY_PASSWORD in the environment")
+    return args
+
+
+def main() -> None:
+    args = parse_arguments()
     logging.basicConfig(format="%(asctime)s %(message)s")
 
-    def start(name: str, task: Callable[[Etcd3Client], None]) -> None:
-        threading.Thread(target=retry, args=(args, name, task), daemon=True).start()
+    def stay_registered() -> None:
+        try:
+            retry(args, "register", lambda client: register(client, args.namespace, args.ttl))
+        except Exception:
+            logging.exception("register failed")
+            os._exit(1)  # sys.exit() would end only this thread.
 
-    start("register", lambda client: register(client, args.namespace, args.ttl))
-    start("enable", lambda client: enable(client, args.namespace))
-    retry(args, "watch", View().follow)
+    threading.Thread(target=stay_registered, daemon=True).start()
+    retry(args, "watch", follow)
 
 
 if __name__ == "__main__":

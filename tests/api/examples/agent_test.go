@@ -3,6 +3,7 @@ package examples
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -36,12 +37,45 @@ func TestExamples(t *testing.T) {
 		t.Parallel()
 		testFaults(t, all)
 	})
+	t.Run("permanent errors", func(t *testing.T) {
+		t.Parallel()
+		testPermanentErrors(t, all)
+	})
 	for language, command := range all {
 		t.Run("compare-and-swap in "+language, func(t *testing.T) {
 			t.Parallel()
 			testCompareAndSwap(t, command)
 		})
+		t.Run("reset in "+language, func(t *testing.T) {
+			t.Parallel()
+			testReset(t, command)
+		})
+		t.Run("compacted watch in "+language, func(t *testing.T) {
+			t.Parallel()
+			testCompactedWatch(t, command)
+		})
 	}
+}
+
+// testPermanentErrors checks that the programs exit on errors that no retry can cure.
+func testPermanentErrors(t *testing.T, all programs) {
+	member := harness.Start(t, harness.Options{})
+	run := func(language string, flags ...string) harness.Result {
+		return harness.Run(t, "env", slices.Concat([]string{"-i"}, all[language],
+			[]string{"--endpoints", member.Endpoint}, flags, []string{"agent"})...)
+	}
+	run("go", "--cert", "agent.pem").Expect(t, 1, "need --cacert")
+	run("python", "--cert", "agent.pem").Expect(t, 2, "need --cacert")
+	run("python", "--user", "agent").Expect(t, 2, "needs REGISTRY_PASSWORD")
+	run("python", "--endpoints", member.Endpoint+",127.0.0.1").Expect(t, 2, "must be HOST:PORT")
+
+	// Only the background thread reads this key.
+	r := newRegistry(t, member)
+	r.await("a put", func(ctx context.Context) error {
+		_, err := r.admin.Put(ctx, enabledKey, "not JSON")
+		return err
+	})
+	run("python").Expect(t, 1, "JSONDecodeError")
 }
 
 // agent is a running example. Its name is also its namespace.

@@ -59,6 +59,7 @@ func testFaults(t *testing.T, all programs) {
 		run  func()
 	}{
 		{"registration", r.checkRegistrations},
+		{"watches", r.checkWatches},
 		{"revoked leases", r.revokeLeases},
 		{"leader kill and lost quorum", r.killMembers},
 		{"expired leases and compaction", r.compactDuringOutage},
@@ -207,17 +208,21 @@ func (r *registry) keysAt(revision int64) map[string]string {
 
 func (r *registry) checkRegistrations() {
 	for _, a := range r.agents {
-		for _, field := range []string{"metadata", "type", "version", "dependencies", "health"} {
-			r.awaitKey(a.key(field), "to be JSON, with a lease only for health", func(kv *mvccpb.KeyValue) bool {
-				return kv != nil && json.Valid(kv.Value) && (kv.Lease != 0) == (field == "health")
-			})
-		}
-		r.awaitKey(enabledKey, "to list "+a.name, func(kv *mvccpb.KeyValue) bool {
-			var names []string
-			return json.Unmarshal(kv.GetValue(), &names) == nil && slices.Contains(names, a.name)
-		})
+		r.awaitRegistration(a)
 		r.awaitRenewal(a)
 	}
+}
+
+func (r *registry) awaitRegistration(a *agent) {
+	for _, field := range []string{"metadata", "type", "version", "dependencies", "health"} {
+		r.awaitKey(a.key(field), "to be JSON, with a lease only for health", func(kv *mvccpb.KeyValue) bool {
+			return kv != nil && json.Valid(kv.Value) && (kv.Lease != 0) == (field == "health")
+		})
+	}
+	r.awaitKey(enabledKey, "to list "+a.name, func(kv *mvccpb.KeyValue) bool {
+		var names []string
+		return json.Unmarshal(kv.GetValue(), &names) == nil && slices.Contains(names, a.name)
+	})
 }
 
 // awaitRenewal waits until the remaining time of one of the agent's leases has grown.
@@ -234,6 +239,26 @@ func (r *registry) awaitRenewal(a *agent) {
 		}
 		remaining[lease] = response.TTL
 		return fmt.Errorf("%d seconds remain", response.TTL)
+	})
+}
+
+// checkWatches waits until changes reach all agents while no watch fails. An agent whose
+// watch always failed would still have correct views, from its listings.
+func (r *registry) checkWatches() {
+	failures := func() (count int) {
+		for _, a := range r.agents {
+			count += a.watchErrors("")
+		}
+		return count
+	}
+	r.await("watches that deliver events", func(context.Context) error {
+		before := failures()
+		r.compareViews()
+		r.compareViews()
+		if failures() > before {
+			return errors.New("a watch failed")
+		}
+		return nil
 	})
 }
 
@@ -279,14 +304,18 @@ func (r *registry) killMembers() {
 	}
 	r.compareViews()
 
-	second := r.hosts[0]
-	if second == leader {
-		second = r.hosts[1]
-	}
-	// An agent with a password fails earlier, at its login.
-	r.awaitWatchErrors("-certificate", "no leader", second.Member.Kill)
+	others := slices.DeleteFunc(slices.Clone(r.hosts), func(h *harness.ManagedHost) bool { return h == leader })
+	second, last := others[0], others[1]
+	// A listing needs a quorum, so the watches must be at the last member before it is alone.
+	// An agent with a password can fail earlier, at its login.
+	r.awaitWatchErrors("-certificate", "no leader", func() {
+		r.gate.restrict(last.Port(0))
+		r.compareViews()
+		second.Member.Kill()
+	})
 	leader.Launch()
 	second.Launch()
+	r.gate.restrict("")
 }
 
 // awaitWatchErrors causes a fault, and waits until it ends the watch of each agent whose
@@ -322,14 +351,7 @@ func (r *registry) compactDuringOutage() {
 		_, err := r.admin.Compact(ctx, revision)
 		return ignoring(rpctypes.ErrCompacted, err)
 	})
-	for _, host := range r.hosts {
-		client := host.Client(host)
-		r.await(host.Name+" to apply the compaction", func(ctx context.Context) error {
-			_, err := client.Get(ctx, capabilities)
-			return err
-		})
-	}
-	r.awaitWatchErrors("", "has been compacted", r.gate.open)
+	r.gate.open()
 	for _, a := range r.agents {
 		r.awaitLease(a, 0)
 	}

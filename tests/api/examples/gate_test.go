@@ -18,6 +18,7 @@ type gate struct {
 	opened context.Context // ends when the gate closes
 	cancel context.CancelFunc
 	relays sync.WaitGroup
+	only   string // if set, new connections to other targets are dropped
 }
 
 func newGate(t *testing.T) *gate {
@@ -40,6 +41,15 @@ func (g *gate) close() {
 	g.relays.Wait()
 }
 
+// restrict closes all connections, and admits new ones only to the target. "" admits all.
+func (g *gate) restrict(target string) {
+	g.close()
+	g.mu.Lock()
+	g.only = target
+	g.mu.Unlock()
+	g.open()
+}
+
 // forward starts a proxy to the target, and returns its endpoint. The host must be in the
 // target's certificate.
 func (g *gate) forward(host, target string) string {
@@ -53,8 +63,11 @@ func (g *gate) forward(host, target string) string {
 				return
 			}
 			g.mu.Lock()
-			opened := g.opened
-			g.relays.Go(func() { relay(opened, client, target) })
+			if opened := g.opened; g.only == "" || g.only == target {
+				g.relays.Go(func() { relay(opened, client, target) })
+			} else {
+				_ = client.Close()
+			}
 			g.mu.Unlock()
 		}
 	}()
