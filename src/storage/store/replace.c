@@ -73,6 +73,7 @@ int store_replace(struct store *store, struct store *with, struct errmsg *msg)
     }
     /* The old file must not be written again. Its page check may be incomplete,
      * and it may already have been replaced. */
+    err_wrap(msg, err, "replace the store's file");
     store_fail(store, err, msg);
     store_unpark(store);
     store_release_file(store);
