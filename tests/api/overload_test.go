@@ -188,11 +188,25 @@ func TestOverloadDropsAndReleases(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	failures := overloadPuts(ctx, []*grpc.ClientConn{overloadDial(t, lead)}, 10, 1<<20)
-	overloadAwait(t, lead, "chorad_overload_queued_proposals", func(v float64) bool { return v >= 4 })
+	// Large puts keep the window full. Two proposals per second pass it anyway, which
+	// is as fast as large ones arrive on a busy machine. So small puts form the queue.
+	conns := []*grpc.ClientConn{overloadDial(t, lead)}
+	small := []*grpc.ClientConn{overloadDial(t, lead)}
+	var client sync.WaitGroup
+	client.Go(func() {
+		for ctx.Err() == nil {
+			for range overloadPuts(ctx, conns, 10, 1<<20) {
+			}
+		}
+	})
+	overloadAwait(t, lead, "chorad_overload_queued_proposals", func(v float64) bool {
+		if v < 50 {
+			overloadPuts(ctx, small, 50, 1)
+		}
+		return v >= 50
+	})
 	cancel()
-	for range failures {
-	}
+	client.Wait()
 	overloadAwait(t, lead, "chorad_overload_dropped_total", func(v float64) bool { return v >= 4 })
 	overloadAwaitEmpty(t, lead)
 }
