@@ -12,7 +12,8 @@
 /* Maximum queries in flight, which is far more than a cluster has names.
  * Further queries wait. */
 #define RUNNING_MAX 64
-/* Beyond this many entries, those without a query or a caller are evicted. */
+/* Beyond this many entries, resolver_ask evicts those without a running query
+ * or a caller. */
 #define ENTRIES_KEPT 256
 
 struct resolver_entry {

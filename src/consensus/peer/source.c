@@ -30,7 +30,7 @@ void source_open(struct source *source, struct net *net, int fd, uint8_t *room)
     err = uv_pipe_init(net->loop, &source->pipe, 0);
     CHECK(err == 0);
     source->pipe.data = source;
-    /* If the pipe cannot be opened, the first read reports the error. */
+    /* If the pipe cannot be opened, the first read fails. */
     if (uv_pipe_open(&source->pipe, fd) == 0)
         source->fd = -1;
 }

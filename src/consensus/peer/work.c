@@ -1,4 +1,5 @@
-/* Runs each blocking job of the transport on its own thread. */
+/* Runs TLS handshake steps, snapshot writes and DNS queries, each on its own
+ * thread. */
 #include "work.h"
 
 #include "chorad/base/check.h"
