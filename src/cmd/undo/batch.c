@@ -1,7 +1,7 @@
 /* Applies changes in transactions. Each write has a guard: a comparison that
  * fails if the key's mod_revision has changed.
  *
- * The server does not publish its limits, and does not name the key that made a
+ * The gRPC API reports neither the server's limits nor the key that made a
  * transaction fail. So a transaction that fails on a guard, a lease or a limit
  * is halved until it succeeds or holds a single key. */
 #include "internal.h"

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 /* With these TCP keepalive settings, an idle connection to a vanished host
- * fails after about 25 s. */
+ * fails after about 25 s, unless conn_user_timeout overrides that time. */
 #define KEEPALIVE_IDLE_S 10
 #define KEEPALIVE_INTERVAL_S 5
 #define KEEPALIVE_COUNT 3
