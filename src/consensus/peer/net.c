@@ -98,7 +98,8 @@ static void on_wake_closed(uv_handle_t *handle)
     net->closed(net);
 }
 
-/* `workers.wake` is not counted: it is closed last, when no job can finish any more. */
+/* `workers.wake` is not counted: it is closed last, when no job can finish any
+ * more. */
 void net_handle_closed(struct net *net)
 {
     CHECK(net->handles > 0);

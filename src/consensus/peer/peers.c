@@ -1,7 +1,7 @@
 /* Opens and closes the transport, and writes the queued messages before the
  * loop polls.
  *
- *   peers_send --> queues --before the loop polls--> one write per stream
+ *   peers_send --> queues --before the loop polls--> written in batches
  *                    |
  *                    '--full--> dropped, peer reported as unreachable
  *

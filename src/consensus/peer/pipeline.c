@@ -1,6 +1,6 @@
 /* Sends each message in its own POST. This is slow, but needs no stream from
  * the peer. It carries messages until the peer has dialed its streams, and all
- * messages to a peer that does not know this member yet. */
+ * messages to a remote (a sender that is not a known member). */
 #include "internal.h"
 
 #include "chorad/base/log.h"
