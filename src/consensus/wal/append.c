@@ -152,7 +152,8 @@ static int cut_segment(struct wal *wal, struct errmsg *msg)
 
 /* ---- batches ------------------------------------------------------------- */
 
-/* Returns true if the newest state record equals the current hard state. */
+/* Returns true if the last state record written since the WAL was opened equals
+ * the current hard state. */
 static bool is_recorded(const struct wal *wal)
 {
     const struct raft_hard_state *now = &wal->hard_state;

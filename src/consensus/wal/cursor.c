@@ -185,9 +185,9 @@ static int enter_segment(struct wal_cursor *c, struct wal_name name,
     return reload_segment(c, msg);
 }
 
-/* Opens the first segment if none is open. Otherwise a read has found no valid
- * record: reads again from the file's current contents, and switches to the
- * next segment if this one has ended. */
+/* Opens the segment that holds entry `next` if none is open. Otherwise a read
+ * has found no valid record: reads again from the file's current contents, and
+ * switches to the next segment if this one has ended. */
 static int read_again(struct wal_cursor *c, struct wal_record *record,
                       bool *got, struct errmsg *msg)
 {
