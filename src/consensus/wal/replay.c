@@ -1,6 +1,7 @@
 /* Replays a WAL directory, normally from its newest committed snapshot record.
- * A snapshot record is written before the hard state that commits it, so one
- * beyond the commit index may refer to a snapshot that was never installed. */
+ * The record of a leader's snapshot is written before the hard state that
+ * commits it, so a record beyond the commit index may refer to a snapshot that
+ * was never installed. */
 #include "replay.h"
 #include "chorad/base/file.h"
 #include "chorad/base/rare.h"
