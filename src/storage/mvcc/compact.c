@@ -3,8 +3,8 @@
  *
  *   PINS -----------> INDEX ---------> LISTED ------------> SCAN
  *   waits for the     drops old        deletes records      deletes or lists the
- *   pins below        revisions and    that an earlier      records since the
- *   `rev`             notes them       compaction kept      previous compaction
+ *   pins below        revisions and    that an earlier      records that are not
+ *   `rev`             notes them       compaction listed    yet listed
  *
  * To list a record is to add it to the CRC list (crc_list.h).
  *

@@ -1,9 +1,10 @@
 /* Deletes compacted records from the store, and computes the compaction's hash.
  *
- * Records that an earlier compaction has kept are in the CRC list (crc_list.h).
- * Those that the index has dropped are deleted by their revision, and the list
- * supplies the hash of the rest. A scan then reads each newer record, and
- * deletes or keeps it. */
+ * The CRC list (crc_list.h) has the records that the previous compaction kept
+ * below its revision. Those that the index has dropped are deleted by their
+ * revision, and the list supplies the hash of the rest. A scan then reads each
+ * newer record, and deletes or keeps it. After startup or mvcc_swap the list is
+ * empty, so the scan begins at the first record. */
 #include "compaction.h"
 
 #include "chorad/base/crc32c.h"

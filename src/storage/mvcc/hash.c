@@ -1,5 +1,6 @@
-/* Computes HashKV over the key bucket. Members that have applied the same operations
- * and the same compaction get the same hash. */
+/* Computes HashKV over the key bucket. Members that have applied the same
+ * operations get the same hash for the same hash_rev and compact_rev, unless no
+ * key counts as kept; see struct kept and hasher_result. */
 #include "pin.h"
 
 #include "chorad/base/clock.h"

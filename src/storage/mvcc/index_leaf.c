@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A leaf whose suffixes exceed this size counts as full. That bounds the bytes
- * that an insertion moves, even with long keys. */
+/* A leaf with two or more keys counts as full if their suffixes exceed this
+ * size. With long keys, that reduces the bytes that an insertion moves. */
 #define BYTES_MAX 16384u
 
 /* Allocators return no smaller block anyway. The minimum also keeps `data`
