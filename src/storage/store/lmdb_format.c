@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* LMDB's development branch, which has the next file format, reports version
+/* LMDB's branch mdb.master3, which has a newer file format, reports version
  * 0.9.90. */
 #define FIRST_UNKNOWN_VERSION MDB_VERINT(0, 9, 90)
 /* Earlier versions can fail to split a page above 4 KiB (ITS#9806). */

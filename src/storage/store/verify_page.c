@@ -329,8 +329,8 @@ static uint64_t child_page(const struct node *node)
     return node->size | (uint64_t)node->flags << 32;
 }
 
-/* Counts a leaf that check.c verifies later. It is still marked, to detect a
- * page that is both used and free. */
+/* Counts a leaf without reading it. It is still marked, to detect a page that
+ * is both used and free. */
 static int pass_leaf(struct verify_tree *t, uint64_t id)
 {
     int err = verify_mark(t->v, id, t->name);
