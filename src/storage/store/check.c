@@ -106,8 +106,8 @@ static void *check_pages(void *arg)
                  LOG_NS("took", clock_mono_ns() - began));
         atomic_store(&c->env->unchecked, false);
         /* Unmap the pages that the check has read, which would count as
-         * resident memory. Skip this in a store larger than memory, where most
-         * mapped pages are those that clients use. */
+         * resident memory. Skip this if the store is too large for the page
+         * cache: most mapped pages are then those that clients use. */
         if (!atomic_load(&c->env->prefetches))
             (void)madvise((void *)c->env->map.data, c->env->map.len,
                           MADV_DONTNEED);

@@ -280,7 +280,8 @@ int store_env_open(const char *path, const struct env_config *config,
         *out = env;
         return 0;
     }
-    /* Restore the length: a half-written new file would count as damaged later. */
+    /* Restore the length. After extend_file, a truncated file would otherwise
+     * pass check_not_cut at the next open. */
     if (file_length(path) > length)
         (void)!truncate(path, (off_t)length);
     store_env_unref(env);

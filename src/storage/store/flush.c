@@ -246,7 +246,8 @@ void store_flush_stop(struct store *store)
 /* ---- the flush thread ---- */
 
 /* The static functions below need the lock. They release it while they write to
- * the store or run a callback. */
+ * the store or run a callback. store_end_check and store_cancel_jobs are called
+ * on other threads. */
 
 /* Completes the waiters whose operations are flushed, or all waiters if `err` is set.
  * Returns true if there were any: the lock was then released, so the caller must
@@ -465,8 +466,8 @@ static void sleep_until(struct store *store, uint64_t until)
     store->state = FLUSH_RUNS;
 }
 
-/* Returns when the next batch or job step is due, or UINT64_MAX to sleep until woken. A
- * failed store runs neither. */
+/* Returns the time of the next batch, job step or check of a hold, or
+ * UINT64_MAX to sleep until woken. A failed store runs none of them. */
 static uint64_t next_time(const struct store *store)
 {
     uint64_t until = UINT64_MAX;
