@@ -32,8 +32,8 @@ int s3_credentials_check(const struct s3_credentials *credentials,
 }
 
 /* Returns whether to look for the session token under its old name, "security
- * token". Only temporary keys, whose IDs start with ASIA, need a token.
- * Requests with other keys fail if they carry one. */
+ * token". On AWS, only temporary keys, whose IDs start with ASIA, need a token,
+ * and requests with other keys fail if they carry one. */
 static bool lacks_session_token(const struct s3_credentials *credentials)
 {
     return credentials->token == NULL && credentials->key_id != NULL &&
