@@ -41,8 +41,8 @@ bool queue_push(struct queue *q, struct queue_node *node)
 
     node->next = NULL;
     lock_queue(q);
-    /* Only a push onto an empty queue must wake the consumer, so there is one
-     * wakeup per batch. */
+    /* Only a push onto an empty queue must wake the consumer, so one wakeup per
+     * batch is enough. */
     was_empty = q->head == NULL;
     *q->tail = node;
     q->tail = &node->next;
