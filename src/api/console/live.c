@@ -26,7 +26,8 @@ struct live {
 
 /* ---- on the ticker thread ---- */
 
-/* The ticker thread, the exchange and a posted task each hold a reference. */
+/* Also called on the shard. The ticker thread, the exchange and a posted task
+ * each hold a reference. */
 static void unref_stream(struct live_stream *stream)
 {
     if (atomic_fetch_sub(&stream->refs, 1) == 1)

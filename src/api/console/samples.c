@@ -58,7 +58,7 @@ void samples_free(struct samples *samples)
     free(samples);
 }
 
-/* ---- adding, with the lock held ------------------------------------------ */
+/* ---- adding -------------------------------------------------------------- */
 
 static void add_point(struct ring *ring, uint64_t elapsed_ms,
                       const struct metric_total *totals, bool known)
@@ -74,6 +74,7 @@ static void add_point(struct ring *ring, uint64_t elapsed_ms,
     ring->n++;
 }
 
+/* The lock must be held. */
 static void add_to_ring(struct ring *ring, uint64_t elapsed_ms,
                         const struct metric_total *totals)
 {

@@ -16,7 +16,8 @@
  * hit. */
 #define AROUND_BYTES 160
 #define BEFORE_BYTES 40
-/* The most keys that are counted for the total, which takes about 50 ms. */
+/* If mvcc must count the total key by key, it stops at about this many, which
+ * takes about 50 ms. */
 #define COUNTED_MAX 1500000
 
 /* A result row of a key-only search. Its record is read after the scan. */
