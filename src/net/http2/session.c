@@ -272,8 +272,8 @@ static int on_data_chunk(nghttp2_session *ng, uint8_t flags, int32_t id,
     struct http2_stream *stream = session_stream(arg, id);
 
     (void)flags;
-    /* Replenish the connection's window at once: the stream windows provide the
-     * backpressure. */
+    /* For the connection's window, the data counts as consumed at once: the
+     * stream windows provide the backpressure. */
     (void)nghttp2_session_consume_connection(ng, len);
     if (stream != NULL && stream->announced)
         stream_data(stream, bytes_of(data, len));

@@ -3,9 +3,9 @@
 
 #include "chorad/base/check.h"
 
-/* The connection's receive window. It is replenished as soon as data is parsed,
- * so it bounds only the bytes in flight. The stream windows and the memory
- * budget bound the buffered bytes (window.c). */
+/* The connection's receive window. nghttp2 replenishes it whenever half of it
+ * has been parsed, so it bounds only the bytes in flight. The stream windows
+ * and the memory budget bound the buffered bytes (window.c). */
 #define CONNECTION_WINDOW (4 * 1024 * 1024)
 /* RFC 9113 defines the frame types up to 9, CONTINUATION. */
 #define FIRST_UNKNOWN_TYPE 10

@@ -15,7 +15,8 @@
 /* The limit on the window that a reservation adds to a stream at once, and on a
  * wide connection's initial window. */
 #define CREDIT_MAX ((size_t)8 * 1024 * 1024)
-/* After a stream has waited, its connection stays narrow for this long. */
+/* A connection stays narrow for this long after data arrives for a stream that
+ * has to wait. */
 #define NARROW_NS (10 * NS_PER_S)
 /* After WIDE_KEPT_NS without a large message, a wide connection is narrowed if
  * the budget cannot otherwise widen another one. After WIDE_IDLE_NS, it is

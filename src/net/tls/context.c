@@ -177,8 +177,9 @@ static int use_pair(SSL_CTX *ctx, const struct pair *pair, struct errmsg *msg)
 /* ---- resumption ---------------------------------------------------------- */
 
 /* Ignores a ticket whose client certificate has expired. This forces a full
- * handshake, which rejects that certificate with the right alert. A client
- * whose intermediates a recheck needs also gets a full handshake. */
+ * handshake, which rejects that certificate with the right alert. If rechecks
+ * are on, also ignores a ticket whose certificate fails verification without
+ * the client's intermediates, which a ticket does not hold. */
 static SSL_TICKET_RETURN judge_ticket(SSL *ssl, SSL_SESSION *resumed,
                                       const unsigned char *name,
                                       size_t name_len, SSL_TICKET_STATUS status,
