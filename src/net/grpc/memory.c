@@ -51,8 +51,9 @@ void call_account_open(struct call *call, struct budget_account *account)
     account->urgent_n += renews_leases(call);
 }
 
-/* True for a large request whose memory the budget granted while it arrived
- * (budget_reserve). Such a request is not refused afterwards. */
+/* True for a BUDGET_EXECUTING call with a large, uncompressed request. Such a
+ * request normally had a reservation while it arrived (budget_reserve), so it
+ * is not refused afterwards. */
 static bool had_reservation(const struct call *call)
 {
     return kind_of_call(call) == BUDGET_EXECUTING && !call->in.compressed &&

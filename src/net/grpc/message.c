@@ -252,8 +252,8 @@ static void end_without_request(struct call *call)
                       "from non-client-streaming RPC");
 }
 
-/* Delivers messages from the backlog. The backlog is detached first, because a
- * delivery may add new bytes, which belong after the old ones. */
+/* Delivers messages from the backlog while the handler is reading. Discards the
+ * backlog if the stream is no longer open. */
 static void read_backlog(struct call *call)
 {
     struct incoming *in = &call->in;

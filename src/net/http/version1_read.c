@@ -60,8 +60,8 @@ static void body_granted(struct budget_reservation *reservation)
 }
 
 /* Charges the body to the memory budget, because handlers buffer it until it is
- * complete. A streamed body (HTTP_ENDLESS) costs nothing: its `body_len` stays
- * 0. */
+ * complete. For a streamed body (HTTP_ENDLESS), `body_len` stays 0, and the
+ * handler charges what it buffers. */
 static void charge_body(struct talk *t)
 {
     struct budget_account *account = connection_account(t->connection);

@@ -1,6 +1,6 @@
-/* Disconnects slow HTTP/1.1 clients. Transferred bytes extend the deadlines for
- * a request body and for a response, so a client that sustains 16 KiB/s never
- * misses them. */
+/* Disconnects slow HTTP/1.1 clients. Each 16 KiB of a body that the handler
+ * receives, or of output that the socket accepts, extends the input or output
+ * deadline by a second. The output deadline is at most SEND_NS away. */
 #include "internal.h"
 
 #include "chorad/base/units.h"

@@ -233,7 +233,7 @@ static const struct http_version version2 = {
 
 /* Prepares to receive the body. Handlers buffer it until it is complete, so
  * memory is reserved if it may exceed one window. A streamed body
- * (HTTP_ENDLESS) is not buffered, and has no idle timeout. */
+ * (HTTP_ENDLESS) has neither a reservation nor an idle timeout. */
 static void wait_for_stream_body(struct http2_exchange *t)
 {
     size_t len = t->x.length < t->x.body_max ? t->x.length : t->x.body_max;
