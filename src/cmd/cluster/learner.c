@@ -48,7 +48,8 @@ static int find_own_member(struct join *join,
     return site_advise_reset(&join->site, msg);
 }
 
-/* ERR_AGAIN: the cluster cannot accept a learner yet, or the list must be read again. */
+/* ERR_AGAIN: the cluster cannot accept a learner yet, or the request has timed
+ * out and may still have added it. */
 static int request_learner(struct join *join, struct errmsg *msg)
 {
     int err = admin_add_learner(join->admin, join->peer_url, msg);

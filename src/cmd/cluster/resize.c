@@ -14,7 +14,7 @@
 #include <string.h>
 
 #define NUMBERS_MAX 16
-/* A rejoin removes a member and adds it again well within this time. */
+/* How long to wait for a rejoin to add the member that it has removed. */
 #define REJOIN_GAP_NS (10 * NS_PER_S)
 #define NUMBER_MARK "{}"
 
