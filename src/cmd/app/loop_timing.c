@@ -12,7 +12,8 @@ static void on_turn_over(uv_prepare_t *prepare)
 }
 
 /* uv_now has the time at which the poll returned, truncated to milliseconds. It
- * is rounded up, so that no waiting time counts as part of the iteration. */
+ * is rounded up, so that the truncation adds no waiting time to the iteration.
+ * On a 1000 Hz kernel, libuv reads a coarse clock, which can lag by a tick. */
 static void on_after_poll(uv_check_t *check)
 {
     loop_timer_polled((uv_now(check->loop) + 1) * NS_PER_MS);

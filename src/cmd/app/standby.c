@@ -1,6 +1,6 @@
 /* Serves the client ports while the member has no node: during a repair, or
- * while it waits to rejoin. Connections are accepted on a separate thread,
- * because startup blocks the main thread. */
+ * while startup waits for the other members, for example to rejoin. Connections
+ * are accepted on a separate thread, because startup blocks the main thread. */
 #include "standby.h"
 
 #include "chorad/base/check.h"
