@@ -84,7 +84,7 @@ static struct doctor_text describe_failure(const struct probe *probe)
 }
 
 /* Finds a probe that reaches the member, and tries its client URLs if there is
- * none. To protect a user's password, those with the scheme http are skipped,
+ * none. If a user logs in, http URLs are skipped to protect the password,
  * unless `first` uses http too. */
 static void reach_member(struct collector *c, const struct probe *first,
                          const Etcdserverpb__Member *listed,

@@ -20,7 +20,7 @@
 
 struct rotated {
     struct log_rotation rotation;
-    int64_t last_ms;   /* the timestamp in the newest backup's name */
+    int64_t last_ms;   /* the timestamp of the last backup name tried, or 0 */
     uint64_t retry_ns; /* no rotation is attempted before this time */
 };
 
