@@ -16,7 +16,8 @@
 
 #include <openssl/evp.h>
 
-/* The store's file may grow at least this much during a base, if the disk has room. */
+/* During a base, the store's file may exceed store_size().total by at least
+ * this much, if the disk has enough free space. */
 #define GROWTH_MIN_BYTES ((uint64_t)1 << 30)
 
 /* Counts and hashes the bytes that it passes on to `next`. */

@@ -6,8 +6,8 @@
 #include "chorad/base/pacing.h"
 #include "chorad/base/units.h"
 
-/* A base's read transaction may last for this time, plus the time to read the
- * store at READ_BYTES_PER_S_MIN. */
+/* A base's read transaction must end within this time of the job's start, plus
+ * the time to read the store at READ_BYTES_PER_S_MIN. */
 #define READ_TIME_MIN_NS (10 * NS_PER_MIN)
 #define READ_BYTES_PER_S_MIN ((uint64_t)256 << 10)
 

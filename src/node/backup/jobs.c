@@ -90,8 +90,8 @@ static void on_first_segment_confirmed(struct node_barrier *barrier)
 /* ---- a clone ---- */
 
 /* The segments that seem to be a clone's may have come from a newer leader of
- * this cluster. The barrier began after they were listed, so its success rules
- * that out. */
+ * this cluster. The barrier began after they were listed, so that is ruled out
+ * if it passes and this member still leads in the same term. */
 static void on_leadership_confirmed(struct node_barrier *barrier)
 {
     struct uploader *u = container_of(barrier, struct uploader, confirmation);

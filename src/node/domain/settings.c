@@ -9,8 +9,8 @@
  * quota. */
 #define MAP_QUOTAS 4
 #define MAP_MAX_BYTES ((uint64_t)1 << 40)
-/* A defragmentation leaves this much disk space for the WAL's growth while
- * flushes are suspended: the unflushed writes and the next segment. */
+/* A defragmentation reserves up to this much disk space for the WAL's growth
+ * while flushes are suspended: the unflushed writes and the next segment. */
 #define LOG_GROWTH ((uint64_t)320 << 20)
 /* While another process copies the store's file, flushes wait until this many
  * bytes are queued, or this fraction of the memory if that is less. Queued
