@@ -11,7 +11,8 @@
 /* After skipping this many keys of a folder that is already listed, the scan
  * seeks to the folder's end. */
 #define PASSED_MAX 16
-/* The most keys that are counted for one response, which takes about 50 ms. */
+/* Counting for one response stops at about this many keys. That takes about
+ * 50 ms if mvcc must count them one by one. */
 #define COUNTED_MAX 1500000
 
 struct tree_item {
@@ -29,7 +30,7 @@ struct tree {
     size_t values;
     struct tree_item *items;
     size_t n;
-    size_t bytes;     /* total size of the items' keys */
+    size_t bytes;     /* size of the keys that were listed or stepped over */
     unsigned passed;  /* keys skipped in the last folder */
     bool paged;       /* the request has `after` or `last` */
     size_t back;      /* children left for step_back; 0: list forward */

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A JSON body may be this many times the maximum message size, to allow for
- * base64 and field names. etcd has no such limit: it buffers the whole body and
- * then refuses the message. */
+/* The JSON of one message may be this many times the maximum message size, to
+ * allow for base64 and field names. etcd has no such limit: it buffers the
+ * whole JSON value and then refuses the message. */
 #define JSON_FACTOR 2
 
 static void respond_openapi(struct http_exchange *x)

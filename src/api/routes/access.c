@@ -16,8 +16,7 @@ static bool in_list(const char *const *list, size_t n, const char *text)
     return false;
 }
 
-/* An empty list allows everything, because both of etcd's flags default to
- * "*". */
+/* As in etcd, an empty list allows everything. */
 static bool is_any(const char *const *list, size_t n)
 {
     return n == 0 || in_list(list, n, "*");

@@ -94,7 +94,7 @@ static void open_member_list(struct rpc_call *call)
 struct change {
     struct node_change node;
     struct loop_job *job;
-    struct cluster_member member; /* its URL lists are in the call's arena */
+    struct cluster_member member; /* its peer URLs are in the call's arena */
     /* Encodes the response. */
     void (*pack)(const struct change *change, struct buf *out,
                  Etcdserverpb__ResponseHeader *header,
