@@ -50,7 +50,8 @@ const struct flag flag_table[] = {
     FLAG("config-file", STR, config_file, "", FULL, NONE, "")
     FLAG("version", BOOL, version, "false", FULL, NONE, "")
 #include "legacy.def"
-    /* etcd still accepts these, so that old unit files work. */
+    /* etcd still accepts these, so that old unit files work. The "test." flags
+     * are for its coverage tests. */
     IGNORED("cluster-active-size") IGNORED("cluster-remove-delay")
     IGNORED("cluster-sync-interval") IGNORED("config") IGNORED("force")
     IGNORED("max-result-buffer") IGNORED("max-retry-attempts")
@@ -201,7 +202,8 @@ static int set_urls(struct url_list *field, const char *text,
     return text[0] == '\0' ? 0 : urls_parse(field, text, msg);
 }
 
-/* "*" is added to the current origins, while a list of URLs replaces them. */
+/* "*" is added to the current origins. A list of URLs replaces them, unless it
+ * is a single URL that is already among them. */
 static int set_origins(struct config_strs *field, const char *text,
                        struct errmsg *msg)
 {
