@@ -11,7 +11,7 @@
 #include "chorad/base/clock.h"
 
 /* Resumes one call of the batch. Each call is a separate task, so that the
- * shard can end its event-loop iteration between any two reads. */
+ * shard can end its event-loop iteration in the middle of a batch. */
 static void barrier_back(struct loop_task *task)
 {
     struct call_barrier *barrier =
