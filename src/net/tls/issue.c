@@ -53,8 +53,9 @@ static int set_name(X509_NAME *name, int nid, const char *text,
     return reason_set(msg, text);
 }
 
-/* `value` is in the syntax of OpenSSL's configuration files. No value comes
- * from the user, so this can fail only for lack of memory. */
+/* `value` is in the syntax of OpenSSL's configuration files, and never comes
+ * from the user. A failure aborts the process. Some OpenSSL versions fail on
+ * "keyid" if the issuer has no subject key identifier. */
 static void add_extension(X509 *cert, X509V3_CTX *ctx, int nid,
                           const char *value)
 {

@@ -13,7 +13,7 @@
  * many. */
 #define NAMES_REPORTED 100
 
-/* ---- addresses ----------------------------------------------------------- */
+/* ---- lists --------------------------------------------------------------- */
 
 static bool list_has(const struct tls_list *list, const char *text)
 {

@@ -2,8 +2,9 @@
  *
  * OpenSSL's reader rejects forms that Go's accepts, such as blank lines, and
  * both can skip a damaged block silently. A skipped CRL admits revoked
- * certificates, so here a damaged block is an error. White space, line endings
- * and byte order marks are ignored, as is text between blocks. */
+ * certificates, so here a damaged block is an error. White space and line
+ * endings are ignored. Between blocks, text and UTF-8 byte order marks are
+ * skipped, but the first line that may hide a block sets `suspect_line`. */
 #include "internal.h"
 
 #include "chorad/base/base64.h"

@@ -308,8 +308,8 @@ int tls_read(struct tls_session *session, struct bytes *in, uint8_t *to,
     if (session->reason != NULL)
         return ERR_INVALID;
     session->in = in;
-    /* Decrypt as many records as fit, so that one loop iteration handles all
-     * the input that has arrived. */
+    /* Decrypt as many records as fit, so that the caller can pass on their
+     * plaintext in one piece. */
     while (err == 0 && *len < room && !session->ended && has_input(session)) {
         size_t n = 0;
         int result;

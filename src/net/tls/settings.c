@@ -228,7 +228,7 @@ char *settings_ciphers(const struct tls_settings *settings)
     return (char *)out.data;
 }
 
-/* ---- files that go together ---------------------------------------------- */
+/* ---- combinations of settings -------------------------------------------- */
 
 static int refuse_both(const struct tls_settings *settings, struct errmsg *msg)
 {

@@ -16,8 +16,9 @@
 
 #include <string.h>
 
-/* The most frames per connection and loop iteration. Each message may start a
- * request. */
+/* The most frames that are parsed between two calls of the connection's
+ * `output` callback, which resets the count. This bounds the work per loop
+ * iteration, because each message may start a request. */
 #define FRAMES_A_TURN 64
 /* Reading stops once libwslay has queued this many more messages than
  * `queue_max` allows. That bounds the pongs for a client that does not read. */
