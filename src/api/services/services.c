@@ -86,8 +86,8 @@ void services_close_local(void *ctx, void *arg)
 
 /* ---- hooks for the gRPC server and the main loop ---- */
 
-/* A member that has just restarted knows neither its leader nor whether it is a
- * learner. Its calls therefore pass the gRPC server's leader and learner
+/* A member that has just restarted may not know its leader yet, or that it has
+ * been promoted. Its calls therefore pass the gRPC server's leader and learner
  * checks, and admission.c repeats these checks while the calls wait. */
 static bool has_just_restarted(const struct node *node)
 {

@@ -54,7 +54,8 @@ void watch_schedule(struct watch_shard *shard)
 
 void watch_read_failed(struct watch_shard *shard, int64_t rev, int err)
 {
-    /* The next watch_choose_group cancels the affected watchers. */
+    /* watch_choose_group later cancels the watchers whose next revision is
+     * gone. The others repeat the read. */
     if (err == ERR_COMPACTED)
         return;
     LIST_FOR_EACH (at, &shard->behind) {
