@@ -202,8 +202,8 @@ void connection_finish(struct connection *c)
 /* ---- input ----------------------------------------------------------- */
 
 /* Calls the protocol's `end`, or aborts the connection. This happens at the end
- * of input, and also once earlier if the peer disconnects while the connection
- * is paused. */
+ * of input, and also earlier if the peer disconnects while the connection is
+ * paused or finishing. */
 static void notify_end(struct connection *c)
 {
     if (c->protocol->end == NULL || c->finishing) {

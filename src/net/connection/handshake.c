@@ -170,7 +170,7 @@ static void start_job(struct handshake *h, size_t len)
 
 /* Starts a job once a complete record has arrived. Input that is too long for a
  * record, or that does not begin like a TLS handshake, may never complete one.
- * It is passed to a job at once, which rejects it. */
+ * It is passed to a job at once, so that it can be rejected. */
 static void go_on_with(struct handshake *h)
 {
     struct bytes in = bytes_of(h->in.data, h->in.len);

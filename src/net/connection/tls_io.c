@@ -15,9 +15,8 @@
 /* The most plaintext that is encrypted at once: a whole number of full
  * records. */
 #define ENCRYPT_BYTES (2 * OUTPUT_BYTES)
-/* A connection with more unsent ciphertext than this is aborted. A client can
- * request key updates repeatedly without reading, and the responses are queued
- * even if the socket is blocked. */
+/* A connection with more unsent ciphertext than this is aborted. This bounds
+ * any output of tls_read, which is queued even if the socket is blocked. */
 #define CIPHERTEXT_MAX (4 * ENCRYPT_BYTES)
 
 static void put_ciphertext(void *arg, struct bytes ciphertext)
@@ -90,8 +89,8 @@ static void session_failed(struct connection *c)
     connection_finish(c);
 }
 
-/* PLAIN_BYTES holds all the plaintext of one socket read, so the loop runs
- * once, unless the handshake left over more input than that. As without TLS, a
+/* PLAIN_BYTES holds all the plaintext of one socket read, or of the input left
+ * over from the handshake, so `input` is called at most once. As without TLS, a
  * protocol that pauses therefore gets no more input in this iteration. */
 void secure_input(struct connection *c, struct bytes in)
 {
