@@ -99,9 +99,9 @@ static int get_status(struct apply_context *ctx)
 
 /* ---- changes ---- */
 
-/* The member that received the request has already checked the password. That
- * member uses the auth revision to detect whether the password may have changed
- * since. */
+/* The proposing member has already identified the user: by password, or by an
+ * earlier token (remote/admin_request.c). After a password check, it uses the
+ * auth revision to detect whether the password may have changed since. */
 static int authenticate(struct apply_context *ctx,
                         const struct request_auth *req)
 {

@@ -102,8 +102,8 @@ static bool repair_order(struct auth_permission *a, size_t from, size_t to)
         if (to - from < STRETCH_LONG)
             return false;
         swap_perms(a, i, i - 1);
-        /* Shift the smaller element to the left, past `from` if necessary, and
-         * the greater one to the right. */
+        /* Shift the smaller element left and the greater one right. As in Go,
+         * the left bound is 0; no element before `from` is greater. */
         if (i - from >= 2)
             sink_left(a, 0, i - 1);
         for (size_t k = i + 1; k < to && less(a, k, k - 1); k++)
