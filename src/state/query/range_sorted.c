@@ -1,7 +1,7 @@
 /* Serves ranges that are filtered, or sorted in an order other than ascending
- * by key. Except for some small limits (see wants_few), all their keys are
- * collected first, and also their records if the response cannot be
- * streamed. */
+ * by key. Except for some limits (see sorted_limit and wants_few), all their
+ * keys are collected first, and also any records that are needed if the
+ * response cannot be streamed. */
 #include "internal.h"
 
 #include "chorad/base/fiber.h"

@@ -199,8 +199,7 @@ int page_open(struct image *image, uint64_t id, struct page *page)
     if (err < 0)
         return err;
     /* A page that is referenced twice could be overwritten while in use, if
-     * etcd opens the image as its database. It could also make the walk loop
-     * forever. */
+     * etcd opens the image as its database. */
     for (uint64_t i = id; i <= id + page->head.overflow; i++)
         if (!mark_seen(image, i))
             return page_damaged(image, i,
