@@ -1,5 +1,5 @@
-/* Implements the loop's side of watches. Each change is encoded once, and every
- * subscriber gets a reference to the batch that contains it. */
+/* Implements the loop's side of watches. Each change is encoded at most once,
+ * and subscribers share the batch that contains it by reference. */
 #include "chorad/feed.h"
 
 #include "chorad/base/check.h"
