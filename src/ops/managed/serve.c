@@ -56,8 +56,9 @@ static int make_grant(const char *dir, const struct managed_request *request,
     return err < 0 ? err : pki_read(dir, "peer-ca", &grant->peer_ca, msg);
 }
 
-/* Stops at the first closed port, so that the joiner waits for only one timeout.
- * The peer port comes first, because the join cannot finish without it. */
+/* Stops at the first closed port, so that the joiner does not wait for each
+ * port to time out. The peer port comes first, because the join cannot finish
+ * without it. */
 static int find_closed_port(const struct managed_request *request)
 {
     static const int offsets[] = {MANAGED_PEER_PORT, MANAGED_CLIENT_PORT,

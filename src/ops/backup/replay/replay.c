@@ -194,7 +194,7 @@ int replay_to_target(const struct replay_config *config,
     return err < 0 ? err : replay_run(*out, target, msg);
 }
 
-/* ---- entries from elsewhere ---- */
+/* ---- applying the caller's entries to an existing store ---- */
 
 int replay_open_store(const char *kv_dir, struct replay **out, uint64_t *term,
                       struct errmsg *msg)
