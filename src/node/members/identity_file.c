@@ -22,8 +22,8 @@ static uint64_t random_id(void)
     return random_u64() | 1;
 }
 
-/* A failure to write the store's copy is ignored. That copy only ties the store
- * to its WAL, and the member can run without it. */
+/* A failure to write the store's copy is ignored. That copy serves checks at
+ * startup (startup/inspect.c), and the member can run without it. */
 static int write_identity(const struct members *members,
                           const struct identity *identity, struct errmsg *msg)
 {
@@ -149,7 +149,7 @@ static void create_identity(struct members *members,
                                      members->domain->member_id, random_id()});
     /* Founding and restoring both start in term 1, and the first leader's term
      * is at least 2. A member that joins or is upgraded learns the origin from
-     * its peers. */
+     * its peers, if one of them knows it. */
     if (founds || (start->self == 0 && term == 1))
         identity->origin = (uint64_t)mvcc_revision(members->domain->mvcc);
     if (founds && members->config->bootstrap_require_all)
