@@ -408,9 +408,10 @@ static void follow_committed(struct engine *engine,
         engine_check_transfers(engine, clock_mono_ns());
 }
 
-/* A leader takes no new requests while it has entries to apply, but a follower
- * keeps receiving entries, and one message can fill many updates. To catch up,
- * a follower applies several updates in one pump, within these limits. */
+/* A leader takes no new requests from its own clients while it has entries to
+ * apply, but a follower keeps receiving entries, and one message can fill many
+ * updates. To catch up, a follower applies several updates in one pump, within
+ * these limits. */
 #define CATCH_UP_UPDATES 64
 #define CATCH_UP_NS (5 * NS_PER_MS)
 

@@ -164,8 +164,6 @@ void engine_reads_ready(struct engine *engine, const struct raft_read *reads,
     start_round(engine);
 }
 
-/* Unlinks all ready barriers before it calls any `done`, which may start
- * another barrier. */
 void engine_release_barriers(struct engine *engine)
 {
     struct node_barrier **at = &engine->reads.index;

@@ -1,4 +1,5 @@
-/* Decides which voters may receive leadership in a transfer that no operator has asked for.
+/* Decides which voters may receive leadership in a transfer whose target no
+ * operator has named.
  *
  * Raft works over connections that only one side can open, but followers
  * forward lease renewals to the leader's registered URL. A voter is therefore
@@ -11,9 +12,10 @@
  * would be hidden whenever the member that cannot dial the voter is down,
  * because the two counts are then equal.
  *
- * A *failure* is a transfer that the voter did not complete, or a leadership that it lost
- * without a transfer. Each doubles its waiting time. Followers also count the failures
- * that they see, because one of them will be the next leader. */
+ * A *failure* is a transfer that the voter did not complete, or a leadership
+ * that it lost without a transfer. Each doubles its waiting time, at most
+ * FAILURES_MAX times. Followers also count the failures that they see, because
+ * one of them will be the next leader. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -225,7 +227,7 @@ bool engine_may_receive_leadership(const struct engine *engine,
 
 /* ---- a leader that cannot stay ---- */
 
-/* From worst to best. A transfer to a voter that lags or hangs times out. */
+/* From worst to best. A transfer to a voter that lags or hangs may time out. */
 enum transferee_rank {
     RANK_CONNECTED,
     RANK_REACHABLE,
