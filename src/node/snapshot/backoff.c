@@ -15,7 +15,8 @@
 /* The maximum while no write can commit without the member. */
 #define PAUSE_NEEDED_NS NS_PER_S
 
-/* Exists from a member's first failed send until one succeeds. */
+/* Exists from a member's first failed send until one succeeds or the member is
+ * removed. */
 struct snapshot_backoff {
     struct snapshot_backoff *next;
     uint64_t to;

@@ -288,7 +288,7 @@ static void compact_memory(struct snapshotter *snapshotter)
     if (upto > engine->applied)
         upto = engine->applied;
     first = first_by_count(engine, upto, snapshotter->config->catchup_entries);
-    /* Skip first_by_bytes if `held` is the lower bound anyway. That function
+    /* Skip first_by_bytes if `held` decides the result anyway. That function
      * walks the entries beyond the limits, and millions of them can be held for
      * the recipient of a snapshot. */
     if (first <= held) {

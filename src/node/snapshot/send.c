@@ -39,9 +39,9 @@ struct snapshot_send {
     struct raft_message message; /* passed to the transport with the pipe */
     struct engine_thread thread;
     bool with_peers; /* the transport has the pipe's read end */
-    /* Raft has requested a snapshot whose result the transport will not report,
-     * so free_if_over reports a failure. Until then, Raft sends that member no
-     * entries. */
+    /* Set by each request, and cleared when the transport takes the pipe or
+     * succeeds. If it is still set, free_if_over reports a failure: Raft sends
+     * a member no entries while it waits for a snapshot's result. */
     bool owed;
     bool for_repair;
     bool succeeded; /* the recipient has the image, and the log is still held */

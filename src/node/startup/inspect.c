@@ -300,7 +300,7 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
     err = wal_open(&startup->engine->wal, startup->wal_dir, &options,
                    &boot->log, msg);
     /* Read the identity even if the WAL is damaged. It has the history id, and
-     * records whether --force-new-cluster has already taken effect. */
+     * records whether --force-new-cluster must be ignored. */
     if (err == ERR_CORRUPT)
         (void)inspect_identity(boot, NULL);
     if (err == 0)

@@ -64,8 +64,9 @@ static int check_cluster_version(const struct domain *domain,
                    CLUSTER_API_VERSION, version);
 }
 
-/* Records that --force-new-cluster is set but has not acted. This precedes Raft, so
- * that a flag that stays in the settings never takes effect later.
+/* Records whether --force-new-cluster is set but ignored by this startup. This
+ * happens before Raft opens, so that a flag that stays in the settings never
+ * takes effect later.
  *
  * The operator may have meant to force a copy of the directory, so the process must
  * show that it is the registered member (members/own_url.c). A member that was

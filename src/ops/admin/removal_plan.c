@@ -1,9 +1,10 @@
 /* Decides whether members may be removed, and which one is next. Pure.
  *
  * A voter is *healthy* if it completes a linearizable read at its client URL, and knows a
- * leader. The voters that stay must have a healthy majority among themselves. Members that
- * are not healthy voters leave first, so every intermediate membership has a quorum too. The
- * leader leaves last, so its successor is a voter that stays. */
+ * leader. The voters that stay must have a healthy majority among themselves.
+ * Members that are not healthy voters leave first, so every intermediate
+ * membership has a quorum too. A healthy leader leaves last, so its successor
+ * is a voter that stays. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,5 @@
-/* Adds and deletes users and roles, and enables authentication. */
+/* Adds roles, adds and deletes users, and queries and enables
+ * authentication. */
 #include "internal.h"
 
 #include "rpc_auth.pb-c.h"
