@@ -10,7 +10,7 @@
 #include <string.h>
 
 /* A removed member stops no sooner than this after it learns of its removal
- * (source: etcd). */
+ * (source: etcd). A restart for a rejoin does not wait. */
 #define REMOVED_DELAY_NS NS_PER_S
 #define SILENT_ELECTIONS 2
 

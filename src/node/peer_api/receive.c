@@ -14,8 +14,8 @@ static bool apply_lags(const struct engine *engine)
                engine->applied + 1;
 }
 
-/* To Raft, a dropped append is a lost message. The leader probes once per
- * heartbeat interval, and continues when this member has caught up. */
+/* To Raft, a dropped append is a lost message. The leader probes again after
+ * heartbeat responses, and continues when this member has caught up. */
 static bool must_drop(const struct peer_api *api,
                       const struct raft_message *message)
 {

@@ -134,7 +134,8 @@ static void send_rejoin_request(struct rejoin *rejoin)
     const struct raft_ids *peers = &members->remote.peer_ids;
 
     /* While old entries are replayed, the membership may lack the current
-     * members. The list from the start of the rejoin is used then. */
+     * members. If no peer is left, the list from the start of the rejoin is
+     * used. */
     if (peers->count == 0)
         know_members(members, &rejoin->others);
     if (peers->count == 0)

@@ -41,7 +41,8 @@ struct repair {
     unsigned transfers;
     uint64_t deadline_ns;
 
-    /* A worker uses these, and the target, while `image` is set. */
+    /* While `image` is set, a worker uses the target, `err`, and these fields
+     * except `upload`. */
     uv_work_t work;
     char *image;
     struct raft_message message;
@@ -71,7 +72,8 @@ static void on_repair_timer_closed(uv_handle_t *handle)
     done(arg, err);
 }
 
-/* Runs on a worker, because closing the WAL waits for its threads. */
+/* Runs on a worker, because closing the WAL syncs it and joins its
+ * preallocation thread. */
 static void close_target(uv_work_t *work)
 {
     repair_target_close(&container_of(work, struct repair, work)->target);
