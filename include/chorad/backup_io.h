@@ -44,7 +44,7 @@ struct backup_pruning {
 };
 
 /* Deletes what backup_expired lists. `history` must come from a listing of the whole
- * history. */
+ * history, which may omit the log that has not expired. */
 int backup_prune(struct objstore *store, const struct backup_history *history,
                  struct backup_pruning *pruning, struct errmsg *msg);
 

@@ -295,15 +295,15 @@ void config_default(struct config *config);
 void config_close(struct config *config);
 
 /* Removes blanks, carriage returns and byte order marks around the values of the ETCD_*,
- * ETCDCTL_* and AWS_* variables, in place. Passwords and cluster tokens stay as they are,
- * and so do values that name an existing file. */
+ * ETCDCTL_* and AWS_* variables, in place. Some values stay as they are, such
+ * as passwords, cluster tokens and existing paths. */
 void config_trim_environment(char *const env[]);
 
 /* Reads flags and ETCD_* variables, or the YAML file that one of them names
  * (then all others are ignored), and checks them. `env` is an environ-like
  * list ending in NULL. `config` is initialised here in any case and has to be
- * closed. Reads that one file and nothing else. The first line of `msg` is the
- * error, in etcd's words where it has the same one; a second line is advice.
+ * closed. The first line of `msg` is the error, in etcd's words where it has
+ * the same one; a second line is advice.
  * Source: etcd's configuration options. */
 enum config_action config_load(int argc, char *const argv[], char *const env[],
                                struct config *config, struct errmsg *msg);

@@ -75,7 +75,7 @@ struct identity {
     /* These two only show the operator which side has data. */
     uint64_t revision;
     uint64_t unapplied; /* entries in the Raft log that may be committed */
-    bool forced; /* --force-new-cluster has taken effect and is still set */
+    bool forced; /* --force-new-cluster is still set, and must be ignored */
     /* With that flag set, the member has been alone, and has not been reached at its
      * registered peer URL since. That URL may be stale. */
     bool was_alone;

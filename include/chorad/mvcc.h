@@ -39,7 +39,8 @@
  *      compaction overtakes it. This does not depend on pins, which only delay that.
  *   4. The index can be rebuilt from the store, so losing a checkpoint loses no data.
  *   5. Members that applied the same entries have the same records and the same
- *      mvcc_hash_kv, which equals etcd's. */
+ *      mvcc_hash_kv, which equals etcd's, unless no key is live (see struct
+ *      mvcc_hash). */
 #ifndef CHORAD_MVCC_H
 #define CHORAD_MVCC_H
 

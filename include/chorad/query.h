@@ -63,7 +63,8 @@ int query_range_begin(struct mvcc_reader *reader,
 int query_range_continue(struct mvcc_reader *reader,
                          struct query_remainder *rest, size_t max,
                          struct buf *out);
-/* Returns whether sorting or filtering the range collects all its keys in memory. */
+/* Returns whether sorting or filtering the range may collect all its keys in
+ * memory. */
 bool query_range_collects(const Etcdserverpb__RangeRequest *req);
 /* Returns the bytes of memory that the remainder holds. */
 size_t query_remainder_bytes(const struct query_remainder *rest);

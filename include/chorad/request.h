@@ -171,8 +171,8 @@ int request_permit_put(struct auth *auth, const struct lessor *lessor,
                        const Etcdserverpb__PutRequest *req);
 int request_permit_delete(struct auth *auth, const struct auth_who *who,
                           const Etcdserverpb__DeleteRangeRequest *req);
-/* Checks all compares, and all operations of both branches. `lessor` may be NULL for a
- * read-only transaction. */
+/* Checks all compares, and all operations of both branches. If `lessor` is
+ * NULL, the keys of a put's lease are not checked. */
 int request_permit_txn(struct auth *auth, const struct lessor *lessor,
                        const struct auth_who *who,
                        const Etcdserverpb__TxnRequest *req);

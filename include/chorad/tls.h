@@ -159,9 +159,8 @@ void tls_session_close(struct tls_session *session);
 
 /* Sets the receiver of ciphertext. The functions below call `put`, which must
  * consume all bytes before it returns. Set it before the handshake, and again
- * when the session moves to another thread. tls_read also produces output
- * (alerts, key updates), so a connection whose output is blocked should stop
- * reading. */
+ * when the session moves to another thread. tls_read can also produce output,
+ * such as alerts, even while the socket is blocked. */
 void tls_output(struct tls_session *session,
                 void (*put)(void *arg, struct bytes ciphertext), void *arg);
 

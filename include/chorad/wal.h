@@ -36,10 +36,10 @@
  *
  * wal_append encodes records into a buffer, and wal_sync writes the buffer and
  * makes it durable. The writer thread does this for all queued jobs with at
- * most one sync. A segment is preallocated before use, and filled with zeros
- * if the file system can bypass its page cache. A full segment is truncated to
- * its length and synced. The next one is synced under a temporary name and then
- * renamed.
+ * most one sync, unless a segment fills up. A segment is preallocated before
+ * use, and filled with zeros if the file system can bypass its page cache. A
+ * full segment is truncated to its length and synced. The next one is synced
+ * under a temporary name and then renamed.
  *
  * wal_open replays from the newest valid snapshot record. An entry replaces an
  * earlier one with the same index and all entries after that. A torn write is
@@ -321,9 +321,9 @@ struct wal_job {
     void *arg;
 };
 
-/* Starts the writer thread, which handles all queued jobs with one write per MiB and at most
- * one sync. It has exclusive use of the WAL until wal_writer_stop, except for the
- * calls in invariant 5. */
+/* Starts the writer thread, which handles all queued jobs with one write per
+ * MiB and at most one sync, unless a segment fills up. It has exclusive use of
+ * the WAL until wal_writer_stop, except for the calls in invariant 5. */
 int wal_writer_start(struct wal_writer **out, struct wal *wal,
                      struct errmsg *msg);
 

@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 /* Buffer size for either format; without an exponent, -1.7e308 takes 310
- * characters and 5e-324 takes 327. */
+ * characters and -5e-324 takes 327. */
 #define FLOAT_TEXT_SIZE 344
 
 /* Format 'g': "0.001", "1.048576e+06", "NaN", "+Inf". Returns the length. */

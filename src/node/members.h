@@ -152,7 +152,8 @@ bool members_may_exchange(const struct members *members,
 void members_note_message(struct members *members,
                           const struct raft_message *message,
                           const char *refusal);
-/* On the leader: whether that member has sent nothing for two election timeouts. */
+/* On the leader: whether that member has sent no heartbeat response or pre-vote
+ * for two election timeouts. */
 bool members_is_silent(const struct members *members, uint64_t id);
 /* Sets the reason for refusing clients, a literal, or clears it with NULL. No
  * effect on a member that was removed or has lost entries, which refuses

@@ -2,8 +2,8 @@
  * They are printed in Prometheus's text format 0.0.4, with families and labels
  * sorted by name.
  *
- * Families and series live for the whole process. Registering is done at
- * start (takes a lock); changing a value is lock-free from any thread. */
+ * Families and series live for the whole process. Registering takes a lock;
+ * changing a value is lock-free from any thread. */
 #ifndef CHORAD_BASE_METRICS_H
 #define CHORAD_BASE_METRICS_H
 

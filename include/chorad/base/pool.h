@@ -68,8 +68,8 @@ unsigned pool_cpu_threads(unsigned cores);
 /* Aborts if the first `threads_min` threads cannot be created. */
 struct pool *pool_open(const struct pool_config *config);
 /* Queues the job. ERR_STOPPED after pool_stop. ERR_TOO_MANY_REQUESTS if the queue is
- * full, or if the job needs a new thread and none can be created. No callback of a
- * refused job is called. */
+ * full, or if the job needs a new thread and none can be created. On an error,
+ * neither `run` nor `done` is called. */
 int pool_submit(struct pool *pool, struct pool_job *job);
 /* Completes the job with ERR_CANCELED if it is waiting; otherwise does nothing. */
 void pool_cancel(struct pool *pool, struct pool_job *job);

@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-/* A longer body is sent without Content-Length, as in etcd. Go's HTTP/1 server
- * buffers this many bytes, and sets that header only if the whole body is still
- * buffered when the handler returns. Its HTTP/2 server buffers 4096 bytes. */
+/* A longer body is sent without Content-Length, as in etcd over HTTP/1. Go's
+ * server buffers this many bytes, and sets that header only if the whole body
+ * is still buffered when the handler returns. */
 #define LENGTH_MAX 2048
 
 static const struct http_field method_fields[] = {

@@ -41,7 +41,7 @@ static inline int access_range(const struct rpc_call *call, struct bytes key,
     return call_auth_on(call) ? access_ask_range(call, key, end, access) : 0;
 }
 
-/* Requests access for a read-only transaction. */
+/* Requests access for a transaction, except to the keys of a put's lease. */
 static inline int access_txn(const struct rpc_call *call,
                              const Etcdserverpb__TxnRequest *req,
                              struct access *access)

@@ -18,8 +18,8 @@
 /* Maximum plaintext from one socket read, including a record that the previous
  * read left incomplete. */
 #define PLAIN_MAX (NET_SCRATCH + TLS_RECORD_MAX)
-/* Maximum bytes of responses to TLS key update requests that may wait for a
- * full socket. A peer that causes more is disconnected. */
+/* Maximum bytes of output from tls_read that may wait for a full socket. A peer
+ * that causes more is disconnected. */
 #define RESPONSES_MAX ((size_t)64 << 10)
 /* A ciphertext buffer with a larger capacity is freed instead of reused. */
 #define CIPHERTEXT_KEPT ((size_t)4 << 20)

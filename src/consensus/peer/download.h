@@ -2,8 +2,8 @@
  * is saved to a file. Worker threads do all writing, one job at a time.
  *
  *   HEAD --message--> BODY --last byte--> SYNCING --> `done`
- *    |                 | the disk fails      |
- *    `-----------------+---------------------'--> `done` with an error
+ *                      | the disk fails     |
+ *                      `--------------------+--> `done` with an error
  *
  * The file keeps its temporary name. The node checks that it is a valid database. */
 #ifndef CHORAD_PEER_DOWNLOAD_H

@@ -6,11 +6,11 @@
 #include "replay.h"
 #include <pthread.h>
 
-/* The next segment's file. A background thread creates and allocates it, so that
- * starting a new segment does not wait for that. Shortly before it is needed, the
- * thread fills it with zeros. Otherwise the first write to each block would change
- * the file's extent map, and the WAL's sync would have to wait for that metadata
- * too. */
+/* The next segment's file. A background thread creates and allocates it, so
+ * that starting a new segment does not wait for that. Once the current segment
+ * is half full, the thread fills the file with zeros. Otherwise the first write
+ * to each block would change the file's extent map, and the WAL's sync would
+ * have to wait for that metadata too. */
 struct wal_prealloc {
     pthread_t thread;
     bool running;

@@ -41,7 +41,7 @@ struct websocket {
     uint8_t start[START_MAX];              /* start of the current frame */
     size_t start_n;                        /* bytes in `start` */
     uint64_t payload_left;                 /* unread bytes after the start */
-    unsigned frames;                       /* begun in this loop iteration */
+    unsigned frames;                       /* begun since the quota reset */
     struct budget_reservation reservation; /* for a large message */
     size_t unsent_charged;
     struct buf message; /* its fragments so far */
@@ -78,12 +78,12 @@ int fragments_add(struct fragments *fragments, wslay_event_context_ptr library,
 void receive_set_callbacks(struct wslay_event_callbacks *callbacks);
 /* Parses as many frames as are allowed now, and buffers the rest in `held`. */
 void receive_input(struct websocket *ws, struct bytes in);
-/* Starts a new loop iteration's frame quota, and parses the buffered input. */
+/* Resets the frame quota, and parses the buffered input. */
 void receive_held(struct websocket *ws);
-/* True if frames may be parsed, ignoring this loop iteration's quota. */
+/* True if frames may be parsed, ignoring the frame quota. */
 bool receive_is_open(const struct websocket *ws);
-/* True if the socket must not be read in this loop iteration. Reading continues
- * in the next one if receive_is_open is true. */
+/* True if the socket must not be read now. If receive_is_open is true,
+ * parsing continues with the next receive_held. */
 bool receive_is_held(const struct websocket *ws);
 
 #endif

@@ -44,7 +44,7 @@ enum startup_fact {
     REJOIN_PENDING, /* requested, and not yet announced to any peer */
 
     INSTRUCTION_NONE = STARTUP_GROUP(6),
-    INSTRUCTION_FORCE, /* --force-new-cluster has not taken effect yet */
+    INSTRUCTION_FORCE, /* --force-new-cluster, unless identity.forced is set */
     INSTRUCTION_RECOVER,
 
     AUTO_OFF = STARTUP_GROUP(7), /* --auto-rejoin */

@@ -42,7 +42,7 @@ int managed_redeem(const char *dir, const struct managed_request *request,
 struct line_conn {
     int fd;
     struct tls_session *session;
-    uint64_t deadline_ns; /* for the whole connection */
+    uint64_t deadline_ns; /* shared by all reads and writes */
     struct buf out;       /* ciphertext to send */
     struct bytes in;      /* unread ciphertext, in `chunk` */
     uint8_t chunk[4096];

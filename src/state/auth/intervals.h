@@ -7,7 +7,8 @@
  * A sorted list of the union would not do. A client may request a range that ends
  * before it begins, and whether etcd permits that depends on the shape of its tree. All
  * members of a cluster must decide alike, so insertion, balancing and search produce
- * the same shape and visit the same nodes as in etcd. */
+ * the same shape and visit the same nodes as in etcd 3.7. (3.5 and 3.6 order
+ * by begin alone.) */
 #ifndef CHORAD_AUTH_INTERVALS_H
 #define CHORAD_AUTH_INTERVALS_H
 

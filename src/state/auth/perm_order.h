@@ -4,9 +4,9 @@
 
 #include "chorad/auth.h"
 
-/* Sorts by key, ordering equal keys as etcd does with Go's sort.Sort (since Go 1.19),
- * which is unstable but deterministic. The order matters: it is stored, RoleGet returns
- * it, and it decides which permission a repeated grant changes. */
+/* Sorts by key, ordering equal keys as etcd does with Go 1.26's sort.Sort,
+ * which is unstable but deterministic. The order matters: it is stored, RoleGet
+ * returns it, and it decides which permission a repeated grant changes. */
 void perm_order(struct auth_permission *perms, size_t n);
 
 #endif

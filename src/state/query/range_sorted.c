@@ -1,7 +1,7 @@
 /* Serves ranges that are filtered, or sorted in an order other than ascending
  * by key. Except for some limits (see sorted_limit and wants_few), all their
- * keys are collected first, and also any records that are needed if the
- * response cannot be streamed. */
+ * keys are collected first. If the response cannot be streamed, the needed
+ * records are collected too. */
 #include "internal.h"
 
 #include "chorad/base/fiber.h"

@@ -14,7 +14,7 @@ struct operation {
 };
 
 /* `method` is as in "etcdserverpb.KV/Put". `request` may be malformed. False if etcd
- * has no span for the method. */
+ * has no span for the method, and for LeaseKeepAlive. */
 bool operation_describe(const char *method, struct bytes request,
                         struct operation *out);
 
