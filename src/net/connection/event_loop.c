@@ -293,7 +293,11 @@ void shard_loop_stop(struct shard *shard)
     /* From now on, new connections are closed as they arrive. */
     shard->draining = true;
     shard_abort_connections(shard);
+    /* This only empties the dirty list, whose connections connection_destroy
+     * would skip. */
+    flush_dirty(shard);
     connection_destroy(shard, UINT64_MAX);
+    CHECK(shard->dying == NULL);
     shard->stopping = true;
     uv_close((uv_handle_t *)&shard->wake, NULL);
     uv_close((uv_handle_t *)&shard->prepare, NULL);

@@ -703,18 +703,64 @@ static void test_ends_take_turns(void **state)
         close(fds[i]);
 }
 
+static bool output_without_end(void *state)
+{
+    (void)state;
+    return true;
+}
+
+static void closed_after_a_delay(void *state)
+{
+    (void)usleep(20000);
+    closed(state);
+}
+
+/* Every connection is in the dirty list at shutdown, and destroying all of them takes longer
+ * than one iteration allows. */
+static void test_close_while_sending(void **state)
+{
+    static const struct connection_protocol busy = {
+        .open = opened,
+        .input = input,
+        .output = output_without_end,
+        .closed = closed_after_a_delay};
+    struct fixture *f = *state;
+    int fds[DYING];
+
+    for (int i = 0; i < DYING; i++) {
+        fds[i] = dial(f, &busy);
+        say(fds[i], "ebusy");
+        expect(fds[i], "busy");
+    }
+    shards_close(f->shards);
+    f->shards = NULL;
+    assert_int_equal(seen.closed, DYING);
+    for (int i = 0; i < DYING; i++)
+        close(fds[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_echo),    TEST(test_choice),
-        TEST(test_no_room), TEST(test_choice_too_late),
-        TEST(test_large),   TEST(test_one_share_a_turn),
-        TEST(test_finish),  TEST(test_large_unread),
-        TEST(test_abort),   TEST(test_end),
-        TEST(test_pause),   TEST(test_gone_while_paused),
-        TEST(test_post),    TEST(test_timers),
-        TEST(test_drain),   TEST(test_many),
-        TEST(test_close),   TEST(test_ends_take_turns),
+        TEST(test_echo),
+        TEST(test_choice),
+        TEST(test_no_room),
+        TEST(test_choice_too_late),
+        TEST(test_large),
+        TEST(test_one_share_a_turn),
+        TEST(test_finish),
+        TEST(test_large_unread),
+        TEST(test_abort),
+        TEST(test_end),
+        TEST(test_pause),
+        TEST(test_gone_while_paused),
+        TEST(test_post),
+        TEST(test_timers),
+        TEST(test_drain),
+        TEST(test_many),
+        TEST(test_close),
+        TEST(test_ends_take_turns),
+        TEST(test_close_while_sending),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
