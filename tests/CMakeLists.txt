@@ -47,6 +47,8 @@ endforeach()
 
 target_link_options(test_apply_faults PRIVATE LINKER:--wrap=store_get)
 target_link_options(test_service_watch_damage PRIVATE LINKER:--wrap=mvcc_changes)
+target_link_options(test_service_lock_pending PRIVATE
+  LINKER:--wrap=mvcc_reader_close,--wrap=service_limits)
 target_link_options(test_auth_revoke PRIVATE LINKER:--wrap=store_put)
 target_link_options(test_check_progress PRIVATE LINKER:--wrap=progress_meter_at)
 
@@ -62,7 +64,8 @@ endforeach()
 # gRPC's own library is the client of the server's tests.
 foreach(stem test_rpc_transport test_rpc_admit test_rpc_source test_service_passwords
     test_service_kv test_service_watch test_service_lease test_service_lock
-    test_service_auth test_service_admin test_service_watch_damage)
+    test_service_auth test_service_admin test_service_watch_damage
+    test_service_lock_pending)
   target_link_libraries(${stem} PRIVATE grpc_core)
 endforeach()
 

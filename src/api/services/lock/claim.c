@@ -58,14 +58,27 @@ static void release_claim(struct claim *claim, int err)
         claim_released);
 }
 
+/* Returns true if the client may hold the lock from an earlier call: that call
+ * created the key, and this one has seen no older key. */
+static bool may_be_held(const struct claim *claim)
+{
+    return !claim->created && !claim->waiter.waited;
+}
+
+/* Fails the call, and deletes its key unless the client may hold the lock. */
+static void abandon_claim(struct claim *claim, int err)
+{
+    if (may_be_held(claim))
+        lock_fail(claim->call, err);
+    else
+        release_claim(claim, err);
+}
+
 /* ---- reaching the head of the queue ---- */
 
 static void win(struct claim *claim, Etcdserverpb__ResponseHeader *header)
 {
-    /* A canceled call deletes the key, unless an earlier call created it and it
-     * was already first. The client may then hold the lock from that earlier
-     * call. */
-    if (rpc_cancelled(claim->call) && (claim->created || claim->waiter.waited))
+    if (rpc_cancelled(claim->call) && !may_be_held(claim))
         release_claim(claim, lock_end_reason(claim->call));
     else
         claim->kind->won(claim, header);
@@ -143,17 +156,7 @@ static void claim_is_lost(struct waiter *waiter)
 
 static void claim_has_failed(struct waiter *waiter, int err)
 {
-    release_claim(claim_of_waiter(waiter), err);
-}
-
-/* Fails a claim that has not waited. The key is deleted only if this call
- * created it. */
-static void turn_back(struct claim *claim, int err)
-{
-    if (claim->created)
-        release_claim(claim, err);
-    else
-        lock_fail(claim->call, err);
+    abandon_claim(claim_of_waiter(waiter), err);
 }
 
 static void wait_in_queue(struct claim *claim)
@@ -168,7 +171,7 @@ static void wait_in_queue(struct claim *claim)
         return;
     }
     if (rpc_cancelled(call)) {
-        turn_back(claim, lock_end_reason(call));
+        abandon_claim(claim, lock_end_reason(call));
         return;
     }
     enter_state(claim, CLAIM_WAITING);
@@ -180,7 +183,7 @@ static void wait_in_queue(struct claim *claim)
                                     .failed = claim_has_failed};
     err = wait_queue_join(&claim->waiter, claim->prefix, claim->end);
     if (err < 0)
-        turn_back(claim, err);
+        abandon_claim(claim, err);
 }
 
 /* ---- creating the key ---- */
@@ -288,7 +291,7 @@ void claim_cancel(struct rpc_call *call)
     if (claim->state != CLAIM_WAITING)
         return; /* a later step checks for cancellation */
     wait_queue_leave(&claim->waiter);
-    release_claim(claim, lock_end_reason(call));
+    abandon_claim(claim, lock_end_reason(call));
 }
 
 void claim_drain(struct rpc_call *call)
