@@ -182,8 +182,9 @@ static int export_all(struct export *e)
                         "the WAL in %s does not match the store in %s",
                         e->place.wal_dir, e->place.kv_dir);
     err = place_prepare(e->options->to, e->msg);
-    if (err == 0)
-        err = file_make_dirs(snap.text, e->msg);
+    if (err < 0)
+        return err;
+    err = file_make_dirs(snap.text, e->msg);
     if (err == 0)
         err = write_database(e);
     if (err == 0)

@@ -269,6 +269,20 @@ static void export_has_all_of_it(void **state)
     assert_string_equal(f->err, "Error: --to is required\n");
 }
 
+static void a_refused_export_removes_nothing(void **state)
+{
+    struct tool_fixture *f = *state;
+    char *other = tool_path(f, "etcd/member.tmp/other");
+
+    tool_member(f, "m");
+    (void)tool_must(f, "export --data-dir %/m --to %/etcd");
+    assert_int_equal(file_make_dirs(other, NULL), 0);
+    assert_int_equal(tool_run(f, "export --data-dir %/m --to %/etcd"),
+                     EXIT_FAILED);
+    assert_true(file_exists(other));
+    free(other);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, tool_setup, tool_teardown)
 
 int main(void)
@@ -285,6 +299,7 @@ int main(void)
         TEST(hashkv_is_the_members_own),
         TEST(defrag_changes_nothing),
         TEST(export_has_all_of_it),
+        TEST(a_refused_export_removes_nothing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
