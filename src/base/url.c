@@ -178,7 +178,8 @@ static const char *port_colon(const struct parts *parts)
     colon = memrchr(parts->host, ':', parts->host_len);
     if (colon == NULL)
         return NULL;
-    if (parts->host[0] == '[' && colon[-1] != ']')
+    /* A colon inside the brackets belongs to the address. */
+    if (parts->host[0] == '[' && parts->host[parts->host_len - 1] == ']')
         return NULL;
     return colon;
 }

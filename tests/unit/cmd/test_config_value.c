@@ -172,6 +172,8 @@ static void test_bad_urls(void **state)
          "URL address does not have the form \"host:port\": http:h:1"},
         {"http://[::1]",
          "URL address does not have the form \"host:port\": http://[::1]"},
+        {"http://[::1]:]",
+         "URL address does not have the form \"host:port\": http://[::1]:]"},
         {"http://h:1/", "URL must not contain a path: http://h:1/"},
         {"http://127.0.0.1:x",
          "parse \"http://127.0.0.1:x\": invalid port \":x\" after host"},
