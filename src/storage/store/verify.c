@@ -117,14 +117,14 @@ static int visit_free(struct verify_tree *t, uint64_t page, struct bytes key,
                       struct bytes data, uint16_t flags)
 {
     struct verify *v = t->v;
-    uint64_t count = data.len >= 8 ? le_get_u64(data.data) : UINT64_MAX;
+    uint64_t count = data.len >= 8 ? le_get_u64(data.data) : 0;
     uint64_t last = UINT64_MAX;
 
     /* The key is the ID of the transaction that freed the pages. In a
      * consistent file it cannot exceed the ID in the meta page. A higher one
      * can appear in a file that was copied while LMDB was committing. */
     if (flags & NODE_DATABASE || key.len != 8 || data.len % 8 != 0 ||
-        count > data.len / 8 - 1 || le_get_u64(key.data) > v->meta.txn)
+        count >= data.len / 8 || le_get_u64(key.data) > v->meta.txn)
         return verify_damaged(v, "page %" PRIu64 ": invalid freelist entry",
                               page);
     for (uint64_t i = 0; i < count; i++) {

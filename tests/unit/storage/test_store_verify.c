@@ -167,6 +167,35 @@ static void an_overwritten_older_state_is_noticed(void **state)
     assert_true(spans);
 }
 
+static void an_empty_freelist_value_is_refused(void **state)
+{
+    struct fixture *f = *state;
+    char *path = data_path(f);
+    struct buf file = {0};
+    struct problems p;
+    struct errmsg msg = {""};
+    size_t page_bytes;
+    const uint8_t *meta;
+    uint8_t *root;
+
+    fill(f, 50);
+    close_store(f);
+    assert_int_equal(file_read(path, SIZE_MAX, &file, NULL), 0);
+    page_bytes = le_get_u32(file.data + 40);
+    meta = file.data;
+    if (le_get_u64(meta + page_bytes + 144) > le_get_u64(meta + 144))
+        meta += page_bytes;
+    root = file.data + le_get_u64(meta + 80) * page_bytes;
+    /* The first node of the freelist's only leaf starts with its value's size. */
+    memset(root + (le_get_u32(root + 16) & 0xffff), 0, 4);
+    assert_int_equal(file_write_atomic(path, file.data, file.len, 0600, NULL),
+                     0);
+    assert_int_equal(verify(f, &p, &msg), ERR_CORRUPT);
+    assert_non_null(strstr(msg.text, "invalid freelist entry"));
+    buf_close(&file);
+    free(path);
+}
+
 static void a_short_file_is_refused(void **state)
 {
     struct fixture *f = *state;
@@ -402,6 +431,7 @@ int main(void)
         TEST(flipped_bits_are_found_later),
         TEST(another_leaf_is_no_empty_store),
         TEST(an_overwritten_older_state_is_noticed),
+        TEST(an_empty_freelist_value_is_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
