@@ -109,6 +109,20 @@ func (c *console) backwards(body object) (items []object) {
 	return nil
 }
 
+// The keys fit on one page, but not if their size is counted twice.
+func TestConsoleTreeLastPageOfLongKeys(t *testing.T) {
+	t.Parallel()
+	c := startConsole(t)
+	for i := range 6 {
+		if _, err := c.db.Put(timeout(t), fmt.Sprint(i, strings.Repeat("k", 150_000)), ""); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := len(itemsOf(c.ask("tree", object{"last": true}))); n != 6 {
+		t.Errorf("the last page has %d of 6 keys", n)
+	}
+}
+
 // TestConsoleTree finds every folder and key that a full range has, in order, on
 // pages of any length, forwards and backwards, now and in the past.
 func TestConsoleTree(t *testing.T) {

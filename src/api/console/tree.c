@@ -104,6 +104,7 @@ static int step_back(struct job *job, struct tree *tree)
                         tree->prefix, &key);
         if (err < 0 || key.len == 0) {
             tree->back = 0;
+            tree->bytes = 0;
             break;
         }
         child = bytes_of(arena_dup(&job->arena, key.data, key.len), key.len);
