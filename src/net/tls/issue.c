@@ -66,6 +66,13 @@ static void add_extension(X509 *cert, X509V3_CTX *ctx, int nid,
     X509_EXTENSION_free(extension);
 }
 
+/* Copies the issuer's key identifier, which a user's own CA may lack. */
+static void add_issuer_key_id(X509 *cert, X509V3_CTX *ctx, X509 *issuer)
+{
+    if (X509_get0_subject_key_id(issuer) != NULL)
+        add_extension(cert, ctx, NID_authority_key_identifier, "keyid");
+}
+
 static void add_uses(X509 *cert, X509V3_CTX *ctx, unsigned uses)
 {
     bool server = (uses & TLS_USE_SERVER) != 0;
@@ -177,7 +184,7 @@ static int fill_cert(X509 *cert, EVP_PKEY *key,
     add_uses(cert, &ctx, request->uses);
     add_extension(cert, &ctx, NID_subject_key_identifier, "hash");
     if (issuer != NULL)
-        add_extension(cert, &ctx, NID_authority_key_identifier, "keyid");
+        add_issuer_key_id(cert, &ctx, issuer->cert);
     add_hosts(cert, &request->hosts);
     return 0;
 }
@@ -361,9 +368,8 @@ static void set_issuer(X509 *cert, X509 *issuer)
     if (at >= 0)
         X509_EXTENSION_free(X509_delete_ext(cert, at));
     X509V3_set_ctx(&ctx, issuer, cert, NULL, NULL, 0);
-    if (X509_get0_subject_key_id(issuer) != NULL &&
-        X509_get_version(cert) == VERSION_3)
-        add_extension(cert, &ctx, NID_authority_key_identifier, "keyid");
+    if (X509_get_version(cert) == VERSION_3)
+        add_issuer_key_id(cert, &ctx, issuer);
 }
 
 int tls_renew(struct bytes cert, const struct tls_pair *ca,
