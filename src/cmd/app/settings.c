@@ -25,6 +25,11 @@ static uint64_t ms_of(int64_t ns)
     return (uint64_t)ns / NS_PER_MS;
 }
 
+static uint64_t ms_or_zero(int64_t ns)
+{
+    return ns > 0 ? ms_of(ns) : 0;
+}
+
 static uint32_t clamp_u32(uint64_t n)
 {
     return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
@@ -131,12 +136,17 @@ struct services_config settings_for_services(const struct config *c)
 
 struct rpc_config settings_for_rpc(const struct config *c)
 {
+    uint64_t timeout_ms = ms_or_zero(c->grpc_keepalive_timeout_ns);
+
     return (struct rpc_config){
         .max_recv_bytes = (uint32_t)(request_max(c) + REQUEST_OVERHEAD),
         .max_concurrent_streams = c->max_concurrent_streams,
-        .keepalive_min_ms = ms_of(c->grpc_keepalive_min_time_ns),
-        .keepalive_interval_ms = ms_of(c->grpc_keepalive_interval_ns),
-        .keepalive_timeout_ms = ms_of(c->grpc_keepalive_timeout_ns),
+        .keepalive_min_ms = ms_or_zero(c->grpc_keepalive_min_time_ns),
+        /* As in etcd, the interval applies only with a timeout. No client could
+         * respond to a ping in zero time. */
+        .keepalive_interval_ms =
+            timeout_ms > 0 ? ms_or_zero(c->grpc_keepalive_interval_ns) : 0,
+        .keepalive_timeout_ms = timeout_ms,
         .extensive_metrics = strcmp(c->metrics, "extensive") == 0,
     };
 }
