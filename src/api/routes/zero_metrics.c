@@ -68,8 +68,6 @@ static const struct {
      0.001, 14},
     {"etcd_debugging_snap_save_marshalling_duration_seconds", 0.001, 14},
     {"etcd_debugging_snap_save_total_duration_seconds", 0.001, 14},
-    {"etcd_snap_db_fsync_duration_seconds", 0.001, 14},
-    {"etcd_snap_db_save_total_duration_seconds", 0.1, 10},
     {"etcd_snap_fsync_duration_seconds", 0.001, 14},
 };
 

@@ -158,18 +158,11 @@ static void free_download(struct download *d)
 static void log_saved(const struct download *d)
 {
     char *size = size_text(d->bytes);
-    struct metric_histogram *sync = metric_histogram_exp(
-        "etcd_snap_db_fsync_duration_seconds",
-        "Duration of the fsync of a received database, in seconds.",
-        (struct metric_steps){0.001, 2, 14}, NULL, 0);
-    struct metric_histogram *save =
-        metric_histogram_exp("etcd_snap_db_save_total_duration_seconds",
-                             "Time to save a received database, in seconds.",
-                             (struct metric_steps){0.1, 2, 10}, NULL, 0);
+    struct saving_metrics saving = metrics_of_saving();
     double took = (double)(clock_mono_ns() - d->started_ns) / NS_PER_S;
 
-    metric_observe(sync, (double)d->sync_ns / NS_PER_S);
-    metric_observe(save, took);
+    metric_observe(saving.sync, (double)d->sync_ns / NS_PER_S);
+    metric_observe(saving.total, took);
     metric_inc(d->metrics.success);
     metric_observe(d->metrics.seconds, took);
     log_info("received and saved database snapshot",

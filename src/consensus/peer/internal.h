@@ -402,4 +402,11 @@ struct snapshot_metrics {
 void metrics_of_sending(struct snapshot_metrics *m, uint64_t to);
 void metrics_of_receiving(struct snapshot_metrics *m, uint64_t from);
 
+/* The durations of saving a received database. */
+struct saving_metrics {
+    struct metric_histogram *sync;
+    struct metric_histogram *total;
+};
+struct saving_metrics metrics_of_saving(void);
+
 #endif

@@ -226,6 +226,8 @@ struct peers *peers_open(const struct peers_config *config)
     list_init(&peers->inbound);
     set_limits(peers);
     set_identity(peers);
+    /* etcd exports these from startup. */
+    (void)metrics_of_saving();
     net_init(&peers->net, config->loop);
     if (config->tls != NULL) {
         peers->net.tls = net_tls_new(config->tls);
