@@ -178,8 +178,7 @@ static const char *port_colon(const struct parts *parts)
     colon = memrchr(parts->host, ':', parts->host_len);
     if (colon == NULL)
         return NULL;
-    /* A colon inside the brackets belongs to the address. */
-    if (parts->host[0] == '[' && parts->host[parts->host_len - 1] == ']')
+    if (parts->host[0] == '[' && colon[-1] != ']')
         return NULL;
     return colon;
 }

@@ -69,19 +69,57 @@ static void the_holder_keeps_its_lock(void **state)
     revoke_lease(m, lease);
 }
 
-static void a_new_key_is_deleted(void **state)
+/* The client may repeat the call, and would then hold the lock with this key. */
+static void a_new_first_key_stays(void **state)
+{
+    struct member *m = *state;
+    int64_t lease = grant_lease(m, 100);
+    struct client_call c;
+
+    cancel_lock_during_scan(m, lease);
+    assert_int_equal(get_range(m, "l/", "l0")->count, 1);
+    start_lock(m, &c, lease);
+    (void)ask_finish(m, &c, &v3lockpb__lock_response__descriptor);
+    assert_int_equal(get_range(m, "l/", "l0")->kvs[0]->version, 1);
+    revoke_lease(m, lease);
+}
+
+static void a_key_behind_the_holder_is_deleted(void **state)
+{
+    struct member *m = *state;
+    int64_t holder = grant_lease(m, 100);
+    int64_t lease = grant_lease(m, 100);
+    char key[32];
+
+    (void)put_key(m, "l/holder", "", holder);
+    cancel_lock_during_scan(m, lease);
+    test_wait_until(get_range(m, "l/", "l0")->count == 1);
+
+    /* An earlier call has created the key. */
+    (void)snprintf(key, sizeof(key), "l/%llx", (unsigned long long)lease);
+    (void)put_key(m, key, "", lease);
+    cancel_lock_during_scan(m, lease);
+    test_wait_until(get_range(m, "l/", "l0")->count == 1);
+    assert_bin(get_range(m, "l/", "l0")->kvs[0]->key, "l/holder");
+    revoke_lease(m, holder);
+}
+
+/* The client does not know the lease, so it cannot repeat the call. */
+static void a_key_with_its_own_lease_is_deleted(void **state)
 {
     struct member *m = *state;
 
-    cancel_lock_during_scan(m, grant_lease(m, 100));
+    cancel_lock_during_scan(m, 0);
     test_wait_until(get_range(m, "l/", "l0")->count == 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_new_key_is_deleted),
         cmocka_unit_test(the_holder_keeps_its_lock),
+        cmocka_unit_test(a_key_with_its_own_lease_is_deleted),
+        cmocka_unit_test(a_key_behind_the_holder_is_deleted),
+        cmocka_unit_test(a_new_first_key_stays),
     };
 
     /* A worker reads every queue. */

@@ -58,11 +58,15 @@ static void release_claim(struct claim *claim, int err)
         claim_released);
 }
 
-/* Returns true if the client may hold the lock from an earlier call: that call
- * created the key, and this one has seen no older key. */
+/* Returns true if another call with the same lease may acquire the lock with
+ * this key, or has done so. That is an earlier call if the key existed, or the
+ * client's retry if this call was canceled. */
 static bool may_be_held(const struct claim *claim)
 {
-    return !claim->created && !claim->waiter.waited;
+    if (claim->waiter.waited)
+        return false;
+    return !claim->created ||
+           (rpc_cancelled(claim->call) && !claim->granted_lease);
 }
 
 /* Fails the call, and deletes its key unless the client may hold the lock. */
@@ -170,10 +174,6 @@ static void wait_in_queue(struct claim *claim)
         lock_fail(call, ERR_STOPPED);
         return;
     }
-    if (rpc_cancelled(call)) {
-        abandon_claim(claim, lock_end_reason(call));
-        return;
-    }
     enter_state(claim, CLAIM_WAITING);
     claim->waiter = (struct waiter){.call = call,
                                     .key = claim->key,
@@ -181,6 +181,10 @@ static void wait_in_queue(struct claim *claim)
                                     .first = claim_is_first,
                                     .lost = claim_is_lost,
                                     .failed = claim_has_failed};
+    /* A canceled call joins too, because its key's position decides whether the
+     * key stays. */
+    if (rpc_cancelled(call))
+        claim->waiter.cancel_err = lock_end_reason(call);
     err = wait_queue_join(&claim->waiter, claim->prefix, claim->end);
     if (err < 0)
         abandon_claim(claim, err);
@@ -194,7 +198,7 @@ static void value_changed(struct subrequest *request, int err,
     struct claim *claim = claim_of_request(request);
 
     if (err < 0)
-        release_claim(claim, err);
+        abandon_claim(claim, err);
     else if (!lock_txn_held(response))
         lock_fail(claim->call, claim->kind->lost);
     else
@@ -278,6 +282,7 @@ void claim_open(struct rpc_call *call, const struct claim_kind *kind,
         claim_key(claim);
         return;
     }
+    claim->granted_lease = true;
     enter_state(claim, CLAIM_GRANTING);
     subrequest_grant(&claim->request, call, &claim->lease, claim_granted);
 }
@@ -290,6 +295,11 @@ void claim_cancel(struct rpc_call *call)
 
     if (claim->state != CLAIM_WAITING)
         return; /* a later step checks for cancellation */
+    /* Wait until the key's position is known; see wait_in_queue. */
+    if (claim->waiter.pending && may_be_held(claim)) {
+        claim->waiter.cancel_err = lock_end_reason(call);
+        return;
+    }
     wait_queue_leave(&claim->waiter);
     abandon_claim(claim, lock_end_reason(call));
 }

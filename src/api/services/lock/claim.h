@@ -9,13 +9,15 @@
  *                                                           v
  *                                                        CHECKING --> won
  *
- *   client cancels in WAITING or CHECKING --> RELEASING --> failed
+ *   client cancels --> RELEASING, if the key is to be deleted --> failed
  *   key is deleted in WAITING or CHECKING, or a request fails --> failed
  *
- * A canceled call deletes its key if it has created the key or has waited. A
- * waiting call therefore also deletes a key that an earlier call created with
- * the same lease. Shutdown keeps the keys, so a client that retries with the
- * same lease keeps its position in the queue. */
+ * A canceled call that found an older key in the queue deletes its own key, even
+ * if an earlier call with the same lease created it. A key that was the first
+ * at once stays, because the client may hold the lock with it through another
+ * call. That is impossible if the call has granted the lease itself, so such a
+ * key is always deleted. Shutdown keeps the keys, so a client that retries with
+ * the same lease keeps its position in the queue. */
 #ifndef CHORAD_SERVICES_LOCK_CLAIM_H
 #define CHORAD_SERVICES_LOCK_CLAIM_H
 
@@ -53,9 +55,10 @@ struct claim {
     struct rpc_call *call;
     const struct claim_kind *kind;
     enum claim_state state;
-    bool stopping; /* the server is shutting down */
-    bool created;  /* this call created the key */
-    int err;       /* in RELEASING: the call's final error */
+    bool stopping;      /* the server is shutting down */
+    bool created;       /* this call created the key */
+    bool granted_lease; /* this call granted the lease */
+    int err;            /* in RELEASING: the call's final error */
     struct bytes name;
     struct bytes value;
     struct bytes prefix; /* of all claims to the name */

@@ -52,8 +52,12 @@ struct waiter {
      * queue is current and whenever that key may have changed. An update may repeat.
      * The waiter may leave inside the callback. */
     void (*update)(struct waiter *waiter, const struct queue_update *update);
-    /* Reading the store failed. The waiter has already left the queue. */
+    /* Reading the store failed, or see `cancel_err`. The waiter has already left the
+     * queue. */
     void (*failed)(struct waiter *waiter, int err);
+    /* Set while a candidate is pending. Unless its key turns out to be the first, it
+     * fails with this error instead of waiting. */
+    int cancel_err;
 
     struct access access;     /* as of when it joined */
     struct wait_queue *queue; /* NULL: has left */
@@ -92,7 +96,8 @@ struct wait_queue {
     struct key_order keys;
     struct list pending;
     struct list observers;
-    struct list gone; /* candidates whose key was deleted */
+    struct list
+        gone; /* candidates that are canceled, or whose key was deleted */
     size_t waiters;
     int64_t scanned_rev;
     bool first_changed; /* observers are not yet notified */

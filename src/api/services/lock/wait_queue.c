@@ -164,7 +164,10 @@ static void admit_waiter(struct wait_queue *queue, struct waiter *waiter)
         wait_queue_notify(queue, waiter);
     } else if (place != NULL && place->rev == waiter->rev) {
         waiter->waited = waiter->waited || place != queue->keys.first;
-        list_add_first(&place->waiters, &waiter->link);
+        if (waiter->cancel_err < 0 && waiter->waited)
+            list_add_first(&queue->gone, &waiter->link);
+        else
+            list_add_first(&place->waiters, &waiter->link);
     } else {
         list_add_first(&queue->gone, &waiter->link);
     }
@@ -194,7 +197,10 @@ void wait_queue_settle(struct wait_queue *queue)
     while (!list_is_empty(&queue->gone)) {
         struct waiter *waiter = waiter_of(queue->gone.next);
         remove_waiter(waiter);
-        waiter->lost(waiter);
+        if (waiter->cancel_err < 0)
+            waiter->failed(waiter, waiter->cancel_err);
+        else
+            waiter->lost(waiter);
     }
     /* Look up the first key again each time, because a callback may change the
      * queue. */
