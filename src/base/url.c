@@ -79,7 +79,7 @@ static int check_host(const struct parts *parts, const char *text,
     const char *port;
 
     if (parts->host_len > 0 && host[0] == '[') {
-        port = memrchr(host, ']', parts->host_len);
+        port = memchr(host, ']', parts->host_len);
         if (port == NULL)
             return parse_error(msg, text, "missing ']' in host", NULL, 0, "");
         port++;
