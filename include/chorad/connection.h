@@ -213,6 +213,9 @@ size_t connection_room(const struct connection *connection);
 size_t connection_queued(const struct connection *connection);
 /* Returns the total number of bytes written to the socket. */
 uint64_t connection_written(const struct connection *connection);
+/* Returns those of them that have left the socket's send buffer. For a Unix socket the
+ * result is too low by the kernel's overhead, and can decrease. Costs a system call. */
+uint64_t connection_delivered(const struct connection *connection);
 /* True if the output queue is empty. */
 bool connection_is_sent(const struct connection *connection);
 /* Queues a copy of the bytes. */

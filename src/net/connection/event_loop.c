@@ -293,8 +293,7 @@ void shard_loop_stop(struct shard *shard)
     /* From now on, new connections are closed as they arrive. */
     shard->draining = true;
     shard_abort_connections(shard);
-    /* This only empties the dirty list, whose connections connection_destroy
-     * would skip. */
+    /* Empty the dirty list, because connection_destroy skips its connections. */
     flush_dirty(shard);
     connection_destroy(shard, UINT64_MAX);
     CHECK(shard->dying == NULL);

@@ -5,8 +5,10 @@
 #include "chorad/base/check.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
 #define RING_FIRST 8
 #define CHUNKS_KEPT ((size_t)64)
@@ -164,6 +166,15 @@ size_t connection_queued(const struct connection *c)
 uint64_t connection_written(const struct connection *c)
 {
     return c->secure != NULL ? c->secure->out.written : c->out.written;
+}
+
+uint64_t connection_delivered(const struct connection *c)
+{
+    uint64_t written = connection_written(c);
+    int unsent = 0;
+
+    (void)ioctl(c->fd, SIOCOUTQ, &unsent);
+    return written > (uint64_t)unsent ? written - (uint64_t)unsent : 0;
 }
 
 size_t connection_room(const struct connection *c)

@@ -23,22 +23,24 @@ static void set_talk_timer(struct talk *t)
     shard_timer_set(t->x.shard, &t->late, at_ns);
 }
 
-/* Extends the output deadline for the bytes written since the last check. */
+/* Extends the output deadline for the bytes delivered since the last check.
+ * Written bytes would not show a slow client's progress: Linux reports a full
+ * socket as writable only after a third of its buffer has drained. */
 static void buy_output_time(struct talk *t, uint64_t now_ns)
 {
-    uint64_t written = connection_written(t->connection);
+    uint64_t delivered = connection_delivered(t->connection);
     uint64_t most_ns = now_ns + SEND_NS;
 
     if (connection_is_sent(t->connection)) {
         t->out_by_ns = UINT64_MAX;
         return;
     }
-    if (t->out_by_ns == UINT64_MAX)
+    if (t->out_by_ns == UINT64_MAX || delivered <= t->delivered)
         return;
-    t->out_by_ns += (written - t->written) * NS_PER_BYTE;
+    t->out_by_ns += (delivered - t->delivered) * NS_PER_BYTE;
     if (t->out_by_ns > most_ns)
         t->out_by_ns = most_ns;
-    t->written = written;
+    t->delivered = delivered;
 }
 
 static void check_talk_time(struct shard_timer *timer)
@@ -88,7 +90,6 @@ void talk_begin_output(struct talk *t)
 {
     if (connection_is_sent(t->connection)) {
         t->out_by_ns = shard_now_ns(t->x.shard) + SEND_NS;
-        t->written = connection_written(t->connection);
         set_talk_timer(t);
     }
     connection_want_output(t->connection);

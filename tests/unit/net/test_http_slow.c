@@ -114,6 +114,31 @@ static void test_slow_reader(void **state)
     assert_false(f->cut);
 }
 
+/* Linux reports this socket as writable only after over two minutes of reading. */
+static void test_steady_reader_of_a_large_buffer(void **state)
+{
+    struct http_fixture *f = *state;
+    const struct connection *c =
+        container_of(list_first(&f->shard.all), struct connection, link);
+    const int buffer_bytes = 3 << 19;
+
+    if (setsockopt(c->fd, SOL_SOCKET, SO_SNDBUFFORCE, &buffer_bytes,
+                   sizeof(buffer_bytes)) != 0)
+        skip();
+    f->reads = false;
+    http_ask(f, "GET", "/big");
+    for (unsigned second = 1; second <= 125; second++) {
+        uint8_t part[17 << 10];
+
+        assert_int_equal(recv(f->fd, part, sizeof(part), 0), sizeof(part));
+        http_wait(f, second);
+        assert_non_null(f->x);
+    }
+    http_wait(f, 1000);
+    http_wait(f, 2000);
+    assert_null(f->x);
+}
+
 #define TEST(test)                                                             \
     {                                                                          \
 #test, test, http_setup, http_teardown, (void *)"1"                    \
@@ -125,6 +150,7 @@ int main(void)
         TEST(test_idle),
         TEST(test_slow_body),
         TEST(test_slow_reader),
+        TEST(test_steady_reader_of_a_large_buffer),
     };
 
     (void)signal(SIGPIPE, SIG_IGN);
