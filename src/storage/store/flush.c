@@ -394,7 +394,7 @@ static void run_job_step(struct store *store, struct store_job *job)
      * its quota. */
     job->skips_pacing = job->next != NULL;
     pthread_mutex_unlock(&store->lock);
-    store_reserve(store, 0);
+    store_reserve_step(store);
     err = store_job_step(store, job, &pause_ns, &disk_failed, &msg);
     now = clock_mono_ns();
     if (pause_ns >= 0) {

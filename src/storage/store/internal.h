@@ -149,6 +149,8 @@ void store_env_reserve(struct store_env *env, uint64_t write_bytes);
 /* As store_env_reserve, for a store that has readers; it may wait for them. Flush
  * thread only, without the lock. */
 void store_reserve(struct store *store, uint64_t write_bytes);
+/* As store_reserve, before a step of a job. */
+void store_reserve_step(struct store *store);
 
 /* map.c. Moves the start of a mapped range down to a page boundary of the host, as madvise
  * and mincore require. The host's pages can be larger than the file's. */

@@ -15,6 +15,9 @@
 #define MAP_UNIT_BYTES ((uint64_t)1 << 20)
 /* An allowance for the pages that one transaction copies on write. */
 #define HEADROOM_BYTES ((uint64_t)32 << 20)
+/* An allowance for the pages that one step of a job copies. A compaction that
+ * lags deletes up to this many records in a step, each perhaps on its own page. */
+#define STEP_PAGES UINT64_C(40000)
 /* Under RLIMIT_AS, one map takes at most 1/LIMIT_DIVISOR of the limit, unless
  * the data needs more. A defragmentation or a snapshot installation needs a
  * second map, a replaced file may still have a third, and the heap and the
@@ -156,4 +159,13 @@ void store_reserve(struct store *store, uint64_t write_bytes)
     }
     atomic_store(&store->remap_waits, false);
     store->next_remap_ns = clock_mono_ns() + RETRY_NS;
+}
+
+void store_reserve_step(struct store *store)
+{
+    uint64_t most = STEP_PAGES * store->env->page_size;
+    uint64_t live = store_size(store).in_use;
+
+    /* Copied pages keep their size, and plan_growth doubles the argument. */
+    store_reserve(store, (live < most ? live : most) / 2);
 }

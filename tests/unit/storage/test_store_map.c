@@ -2,6 +2,8 @@
 #include "test_store.h"
 #include "testing.h"
 
+#include "chorad/base/be.h"
+
 #include <sys/resource.h>
 #include <sys/statvfs.h>
 
@@ -142,6 +144,53 @@ static void test_waits_for_long_read(void **state)
     assert_values(f, VALUES);
 }
 
+#define RECORD_BYTES 1000
+
+struct rewrite {
+    uint64_t records;
+    _Atomic int result; /* 1 while the job runs */
+};
+
+static int64_t rewrite_records(void *arg, struct store_txn *txn)
+{
+    const struct rewrite *job = arg;
+    uint8_t key[8];
+
+    for (uint64_t i = 0; i < job->records; i++) {
+        be_put_u64(key, i);
+        if (store_txn_put(txn, STORE_KEY, bytes_of(key, sizeof(key)),
+                          bytes_of(value, RECORD_BYTES)) < 0)
+            break;
+    }
+    return -1;
+}
+
+static void note_result(void *arg, int err)
+{
+    ((struct rewrite *)arg)->result = err;
+}
+
+/* The step copies more pages than are left in the map, which has grown once. */
+static void test_grows_before_a_job(void **state)
+{
+    struct fixture *f = *state;
+    struct rewrite job = {.result = 1};
+    uint8_t key[8];
+
+    while (store_size(f->store).in_use < (uint64_t)145 << 20) {
+        for (int i = 0; i < 2000; i++) {
+            be_put_u64(key, job.records++);
+            store_put(f->store, STORE_KEY, bytes_of(key, sizeof(key)),
+                      bytes_of(value, RECORD_BYTES));
+        }
+        mark(f);
+        assert_int_equal(flush(f), 0);
+    }
+    store_job(f->store, rewrite_records, note_result, &job);
+    test_wait_until(job.result != 1);
+    assert_int_equal(job.result, 0);
+}
+
 /* Overwrites one value until the read has to end, and returns how often. */
 static unsigned overwrite_during_read(struct fixture *f,
                                       struct store_long_read read)
@@ -255,6 +304,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_grows_beside_readers,
+                                        setup_small_map, teardown),
+        cmocka_unit_test_setup_teardown(test_grows_before_a_job,
                                         setup_small_map, teardown),
         cmocka_unit_test_setup_teardown(test_waits_for_long_read,
                                         setup_small_map, teardown),
