@@ -240,6 +240,14 @@ func (c *console) searchHard() {
 	if numberOf(answer, "skipped") != 1 {
 		c.t.Errorf("a pattern that explodes: %v", answer)
 	}
+	// Each of these keys takes longer than the budget.
+	for i := range 64 {
+		c.put(fmt.Sprint("hard/", strings.Repeat("a", 2000), i), "")
+	}
+	answer = c.ask("search", object{"prefix": "hard/", "how": "regex", "key": "a*?a[bc]", "budget_ms": 1})
+	if numberOf(answer, "scanned") >= 64 {
+		c.t.Errorf("the search ignores its budget: %.200v", answer)
+	}
 	for _, pattern := range []string{"(", "[", "(?C1)\\", strings.Repeat("(", 4000)} {
 		if status, out := c.try("search", object{"key": pattern, "how": "regex"}); status != 400 {
 			c.t.Errorf("%.20q: %d %v", pattern, status, out)

@@ -172,6 +172,11 @@ int pattern_open(struct bytes text, enum pattern_kind kind, bool any_case,
     return err;
 }
 
+bool pattern_is_literal(const struct pattern *pattern)
+{
+    return pattern->text.data != NULL;
+}
+
 void pattern_close(struct pattern *pattern)
 {
     if (pattern == NULL)

@@ -22,6 +22,8 @@ int pattern_open(struct bytes text, enum pattern_kind kind, bool any_case,
                  struct pattern **out, struct errmsg *msg);
 /* Accepts NULL. */
 void pattern_close(struct pattern *pattern);
+/* Returns true if the pattern is compared byte by byte, without PCRE2. */
+bool pattern_is_literal(const struct pattern *pattern);
 
 enum pattern_found {
     PATTERN_ABSENT,

@@ -30,6 +30,7 @@ struct search {
     struct pattern *key; /* NULL: keys are not searched */
     struct pattern *value;
     bool either;
+    bool is_cheap;    /* only keys are searched, and for a literal */
     struct span span; /* the range left to scan */
     struct buf begin; /* the key after the last one scanned */
     uint64_t end_ns;
@@ -137,11 +138,10 @@ static int search_key(void *arg, const struct mvcc_kv *kv)
         search->hits++;
         search->bytes += kv->key.len;
     }
-    /* Matching a key is usually cheap, so a key-only search reads the clock
-     * only every 64 keys. */
-    search->paused = is_full(search) ||
-                     ((kv->record.data != NULL || search->scanned % 64 == 0) &&
-                      job_is_due(job));
+    /* Reading the clock for every key would slow down a cheap search. */
+    search->paused =
+        is_full(search) ||
+        ((!search->is_cheap || search->scanned % 64 == 0) && job_is_due(job));
     if (!search->paused)
         return 0;
     search->begin.len = 0;
@@ -192,6 +192,7 @@ static int begin_search(struct job *job)
         ask_refuse(job, "key\" or \"value", "a non-empty pattern");
     if (job->err < 0)
         return job->err;
+    search->is_cheap = search->value == NULL && pattern_is_literal(search->key);
     if (search->value == NULL)
         search->bare = arena_alloc(&job->arena, (size_t)search->limit *
                                                     sizeof(*search->bare));
