@@ -99,15 +99,23 @@ static int check_auto(const struct certificates_kind *kind,
     return err_set(msg, ERR_INVALID, "%s", kind->auto_checks_none);
 }
 
-static int make_auto(struct certificates *s, struct errmsg *msg)
+static void add_url_hosts(struct tls_list *hosts, const struct url_list *urls)
 {
-    const struct url_list *urls = s->listen_urls;
-    struct tls_list hosts = {mem_zalloc((urls->n + 1) * sizeof(char *)), 0};
-    int err;
-
     for (size_t i = 0; i < urls->n; i++)
         if (!url_is_unix(&urls->items[i]))
-            hosts.items[hosts.n++] = urls->items[i].host;
+            hosts->items[hosts->n++] = urls->items[i].host;
+}
+
+static int make_auto(struct certificates *s, struct errmsg *msg)
+{
+    const struct url_list *http_urls = &s->config->listen_client_http_urls;
+    size_t most = s->listen_urls->n + http_urls->n;
+    struct tls_list hosts = {mem_zalloc((most + 1) * sizeof(char *)), 0};
+    int err;
+
+    add_url_hosts(&hosts, s->listen_urls);
+    if (s->kind->covers_http_urls)
+        add_url_hosts(&hosts, http_urls);
     s->auto_made_s = clock_wall_s();
     err = tls_make_auto(s->auto_dir, &hosts,
                         s->config->self_signed_cert_validity_years,

@@ -13,7 +13,8 @@ struct certificates;
 
 /* The log messages and flag names for either client or peer certificates. */
 struct certificates_kind {
-    const char *folder; /* of --auto-tls, below fixtures */
+    const char *folder;    /* of --auto-tls, below fixtures */
+    bool covers_http_urls; /* --auto-tls also names --listen-client-http-urls */
     const char *starting;
     const char *ignoring_auto;
     const char *not_renewed;

@@ -7,6 +7,7 @@
 
 static const struct certificates_kind clients = {
     .folder = "client",
+    .covers_http_urls = true,
     .starting = "starting with client TLS",
     .ignoring_auto = "ignoring client auto TLS since certs given",
     .not_renewed = "failed to renew client self-signed certs",
