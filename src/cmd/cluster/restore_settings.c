@@ -27,6 +27,8 @@ void restore_take_s3_settings(const struct env_list *settings,
         {"ETCD_BACKUP_S3_CA_FILE", &o->s3_ca_file},
         {"ETCD_BACKUP_S3_CREDENTIALS_FILE", &o->s3_credentials_file},
         {"ETCD_BACKUP_S3_INSTANCE_ROLE", NULL, &o->s3_instance_role},
+        {"ETCD_BACKUP_S3_UNCONDITIONAL_WRITES", NULL,
+         &o->s3_unconditional_writes},
     };
     bool has_credentials =
         getenv("AWS_ACCESS_KEY_ID") != NULL || getenv("AWS_PROFILE") != NULL;
