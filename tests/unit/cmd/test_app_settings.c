@@ -1,4 +1,4 @@
-/* Checks the conversion of the keepalive flags, which etcd ignores unless they are
+/* Checks the conversion of the keepalive flags, which apply only if they are
  * positive. */
 #include "cmd/app/settings.h"
 
