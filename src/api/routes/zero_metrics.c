@@ -1,8 +1,7 @@
 /* Exports the etcd metric families that chorad has no values for: those of the
- * Go runtime, etcd's proxy, its v2 store, its .snap files and its watch send
+ * Go runtime, etcd's proxy, its v2 store, its snapshot files and its watch send
  * loops. Dashboards and etcd's own tests look for these names, so they are
- * exported with etcd's types and the value 0. The two etcd_snap_db_* histograms
- * only start at 0: peer/download.c records each received snapshot in them. */
+ * exported with etcd's types and the value 0. */
 #include "zero_metrics.h"
 #include "chorad/base/metrics.h"
 

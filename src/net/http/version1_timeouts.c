@@ -1,5 +1,5 @@
 /* Disconnects slow HTTP/1.1 clients. Each 16 KiB of a body that the handler
- * receives, or of output that the socket accepts, extends the input or output
+ * receives, or of output that the client accepts, extends the input or output
  * deadline by a second. The output deadline is at most SEND_NS away. */
 #include "internal.h"
 
