@@ -122,8 +122,10 @@ static bool try_remap(struct store *store, uint64_t bytes)
     checking = store->checking;
     pthread_mutex_unlock(&store->lock);
     if (checking || atomic_load(&store->env->unchecked) ||
-        !store_pause_readers(store, DRAIN_NS))
+        !store_pause_readers(store, DRAIN_NS)) {
+        store->next_remap_ns = clock_mono_ns() + RETRY_NS;
         return false;
+    }
     remap(store->env, bytes);
     store_resume_readers(store);
     log_info("enlarged the store's memory map", LOG_STR("path", store->dir),
@@ -158,14 +160,19 @@ void store_reserve(struct store *store, uint64_t write_bytes)
         plan = plan_growth(store->env, write_bytes);
     }
     atomic_store(&store->remap_waits, false);
-    store->next_remap_ns = clock_mono_ns() + RETRY_NS;
 }
 
 void store_reserve_step(struct store *store)
 {
     uint64_t most = STEP_PAGES * store->env->page_size;
     uint64_t live = store_size(store).in_use;
-
     /* Copied pages keep their size, and plan_growth doubles the argument. */
-    store_reserve(store, (live < most ? live : most) / 2);
+    struct map_plan plan =
+        plan_growth(store->env, (live < most ? live : most) / 2);
+
+    /* Most steps copy far less, so this attempt does not end a long read. */
+    if (plan.bytes > 0 && plan.urgent &&
+        clock_mono_ns() >= store->next_remap_ns)
+        (void)try_remap(store, plan.bytes);
+    store_reserve(store, 0);
 }

@@ -191,6 +191,22 @@ static void test_grows_before_a_job(void **state)
     assert_int_equal(job.result, 0);
 }
 
+static void test_small_job_beside_a_long_read(void **state)
+{
+    struct fixture *f = *state;
+    struct rewrite job = {.records = 1, .result = 1};
+
+    while (f->index < 145) {
+        put_value(f);
+        assert_int_equal(flush(f), 0);
+    }
+    assert_int_equal(store_read_begin(f->reader), 0);
+    store_job(f->store, rewrite_records, note_result, &job);
+    test_wait_until(job.result != 1);
+    store_read_end(f->reader);
+    assert_int_equal(job.result, 0);
+}
+
 /* Overwrites one value until the read has to end, and returns how often. */
 static unsigned overwrite_during_read(struct fixture *f,
                                       struct store_long_read read)
@@ -306,6 +322,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_grows_beside_readers,
                                         setup_small_map, teardown),
         cmocka_unit_test_setup_teardown(test_grows_before_a_job,
+                                        setup_small_map, teardown),
+        cmocka_unit_test_setup_teardown(test_small_job_beside_a_long_read,
                                         setup_small_map, teardown),
         cmocka_unit_test_setup_teardown(test_waits_for_long_read,
                                         setup_small_map, teardown),
