@@ -56,6 +56,25 @@ static void cancel_lock_during_scan(struct member *m, int64_t lease)
     hold_scan = false;
 }
 
+/* The second call wins no earlier than the canceled one ends, and the put follows any
+ * delete that it has proposed. */
+static void expect_key_to_stay(struct member *m, int64_t lease)
+{
+    const Etcdserverpb__RangeResponse *keys = get_range(m, "l/", "l0");
+    struct client_call c;
+    int64_t created;
+
+    assert_int_equal(keys->count, 1);
+    created = keys->kvs[0]->create_revision;
+    start_lock(m, &c, lease);
+    (void)ask_finish(m, &c, &v3lockpb__lock_response__descriptor);
+    (void)put_key(m, "other", "v", 0);
+    keys = get_range(m, "l/", "l0");
+    assert_int_equal(keys->count, 1);
+    assert_int_equal(keys->kvs[0]->create_revision, created);
+    revoke_lease(m, lease);
+}
+
 static void the_holder_keeps_its_lock(void **state)
 {
     struct member *m = *state;
@@ -65,8 +84,7 @@ static void the_holder_keeps_its_lock(void **state)
     start_lock(m, &c, lease);
     (void)ask_finish(m, &c, &v3lockpb__lock_response__descriptor);
     cancel_lock_during_scan(m, lease);
-    assert_int_equal(get_range(m, "l/", "l0")->count, 1);
-    revoke_lease(m, lease);
+    expect_key_to_stay(m, lease);
 }
 
 /* The client may repeat the call, and would then hold the lock with this key. */
@@ -74,14 +92,9 @@ static void a_new_first_key_stays(void **state)
 {
     struct member *m = *state;
     int64_t lease = grant_lease(m, 100);
-    struct client_call c;
 
     cancel_lock_during_scan(m, lease);
-    assert_int_equal(get_range(m, "l/", "l0")->count, 1);
-    start_lock(m, &c, lease);
-    (void)ask_finish(m, &c, &v3lockpb__lock_response__descriptor);
-    assert_int_equal(get_range(m, "l/", "l0")->kvs[0]->version, 1);
-    revoke_lease(m, lease);
+    expect_key_to_stay(m, lease);
 }
 
 static void a_key_behind_the_holder_is_deleted(void **state)
