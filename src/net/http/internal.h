@@ -96,9 +96,8 @@ struct talk {
     size_t unwanted;    /* bytes of the body that were thrown away */
     uint64_t in_by_ns;  /* input deadline; UINT64_MAX: none */
     uint64_t out_by_ns; /* output deadline */
-    uint64_t
-        delivered; /* connection_delivered when `out_by_ns` was last extended */
-    uint64_t late_ns; /* deadline of the timer `late` */
+    uint64_t delivered; /* bytes already counted in `out_by_ns` */
+    uint64_t late_ns;   /* deadline of the timer `late` */
     struct shard_timer late;
     bool stopped;   /* we have paused the connection */
     bool expects;   /* the client sent "Expect: 100-continue" */

@@ -286,9 +286,10 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
 
     if (err < 0 || (!exists && boot->empty_store))
         return err;
-    /* A store without keys has no data to keep. It may be left from a second
-     * founding of the cluster, so its directory ids are dropped: the peers
-     * would take them for another history and offer no rejoin. */
+    /* No key was ever written to this store. It may come from an accidental
+     * second bootstrap of the cluster, whose directory ids (chorad/identity.h)
+     * conflict with the peers'. Drop the ids, or the peers would offer no
+     * rejoin. */
     if (!exists && boot->store_has_no_keys)
         boot->identity.n = 0;
     if (!exists)

@@ -96,8 +96,7 @@ struct wait_queue {
     struct key_order keys;
     struct list pending;
     struct list observers;
-    struct list
-        gone; /* candidates that are canceled, or whose key was deleted */
+    struct list gone; /* canceled candidates, or with a deleted key */
     size_t waiters;
     int64_t scanned_rev;
     bool first_changed; /* observers are not yet notified */
