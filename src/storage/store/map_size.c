@@ -164,12 +164,14 @@ void store_reserve(struct store *store, uint64_t write_bytes)
 
 void store_reserve_step(struct store *store)
 {
-    uint64_t most = STEP_PAGES * store->env->page_size;
-    uint64_t live = store_size(store).in_use;
-    /* Copied pages keep their size, and plan_growth doubles the argument. */
-    struct map_plan plan =
-        plan_growth(store->env, (live < most ? live : most) / 2);
+    MDB_envinfo info;
+    uint64_t pages;
+    struct map_plan plan;
 
+    CHECK(mdb_env_info(store->env->mdb, &info) == 0);
+    pages = info.me_last_pgno < STEP_PAGES ? info.me_last_pgno : STEP_PAGES;
+    /* Copied pages keep their size, and plan_growth doubles the argument. */
+    plan = plan_growth(store->env, pages * store->env->page_size / 2);
     /* Most steps copy far less, so this attempt does not end a long read. */
     if (plan.bytes > 0 && plan.urgent &&
         clock_mono_ns() >= store->next_remap_ns)
