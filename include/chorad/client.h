@@ -73,7 +73,7 @@ int client_call(struct client *client, const struct client_call *call,
                 ProtobufCMessage **response, struct errmsg *msg);
 
 /* Opens a stream with one request, at the endpoint that responded last. The
- * timeout applies only to authentication, if that is needed. */
+ * timeout applies only to authentication and to resolving the name. */
 int client_stream_open(struct client *client, const struct client_call *call,
                        struct client_stream **out, struct errmsg *msg);
 /* Waits for the next response. ERR_AGAIN: none arrived in time, and the stream

@@ -128,8 +128,6 @@ int main(int argc, char *argv[])
     /* libuv reads this variable when its pool is first used. setenv is safe,
      * because no other thread exists yet. */
     (void)setenv("UV_THREADPOOL_SIZE", NODE_POOL_THREADS, 1);
-    /* gRPC's own resolver waits for DNS even if /etc/hosts has the name. */
-    (void)setenv("GRPC_DNS_RESOLVER", "native", 0);
     config_trim_environment(environ);
     if (tool_knows(argc, argv))
         return tool_main(argc, argv);

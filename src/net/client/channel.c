@@ -37,8 +37,15 @@ static grpc_arg int_arg(const char *key, int64_t value)
                           value > INT32_MAX ? INT32_MAX : (int)value};
 }
 
+static grpc_arg text_arg(const char *key, char *value)
+{
+    return (grpc_arg){.type = GRPC_ARG_STRING,
+                      .key = (char *)(uintptr_t)key,
+                      .value.string = value};
+}
+
 grpc_channel *channel_open(const struct client_config *config,
-                           const struct endpoint *endpoint)
+                           const struct endpoint *endpoint, const char *target)
 {
     int64_t every_ns = config->keepalive_time_ns < KEEPALIVE_MIN_NS
                            ? KEEPALIVE_MIN_NS
@@ -66,17 +73,19 @@ grpc_channel *channel_open(const struct client_config *config,
         int_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
         /* Connect directly, even if the environment names a proxy. */
         int_arg(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
-        {.type = GRPC_ARG_STRING,
-         .key = (char *)(uintptr_t)GRPC_SSL_TARGET_NAME_OVERRIDE_ARG,
-         .value.string = endpoint->server_name},
+        /* Either sets the name that the server's certificate must have. An
+         * endpoint with an IP address has neither. */
+        endpoint->authority != NULL
+            ? text_arg(GRPC_ARG_DEFAULT_AUTHORITY, endpoint->authority)
+            : text_arg(GRPC_SSL_TARGET_NAME_OVERRIDE_ARG,
+                       endpoint->server_name),
     };
     size_t n = sizeof(args) / sizeof(args[0]);
     const grpc_channel_args all = {
-        .num_args = endpoint->server_name == NULL ? n - 1 : n, .args = args};
+        .num_args = args[n - 1].value.string == NULL ? n - 1 : n, .args = args};
     grpc_channel_credentials *credentials =
         credentials_new(config, endpoint->tls);
-    grpc_channel *channel =
-        core.grpc_channel_create(endpoint->target, credentials, &all);
+    grpc_channel *channel = core.grpc_channel_create(target, credentials, &all);
 
     core.grpc_channel_credentials_release(credentials);
     return channel;

@@ -19,6 +19,8 @@
 struct client {
     const struct client_config *config;
     struct endpoint *endpoints;
+    /* Per endpoint, or NULL. A lookup that outlasts an attempt serves the next one. */
+    struct name_lookup **lookups;
     size_t at;             /* index of the current endpoint */
     grpc_channel *channel; /* to that endpoint, or NULL */
     char *token;           /* NULL: not authenticated; "": auth is disabled */
@@ -34,12 +36,43 @@ static bool is_given(const char *text)
     return text != NULL && text[0] != '\0';
 }
 
-static grpc_channel *channel_of(struct client *client)
+static int await_lookup(struct name_lookup *lookup,
+                        const struct client_call *call, uint64_t deadline_ns,
+                        const char **target, struct errmsg *msg)
 {
-    if (client->channel == NULL)
-        client->channel =
-            channel_open(client->config, &client->endpoints[client->at]);
-    return client->channel;
+    while (call->canceled == NULL || !atomic_load(call->canceled)) {
+        uint64_t poll_ns = clock_mono_ns() + CANCEL_POLL_NS;
+        int err = name_lookup_wait(
+            lookup, poll_ns < deadline_ns ? poll_ns : deadline_ns, target, msg);
+
+        if (err != ERR_DEADLINE || poll_ns >= deadline_ns)
+            return err;
+    }
+    return err_set(msg, ERR_CANCELED, "%s", err_text(ERR_CANCELED));
+}
+
+/* Opens a channel to the current endpoint, unless there is one. */
+static int open_channel(struct client *client, const struct client_call *call,
+                        uint64_t deadline_ns, struct errmsg *msg)
+{
+    const struct endpoint *endpoint = &client->endpoints[client->at];
+    struct name_lookup **lookup = &client->lookups[client->at];
+    const char *target = endpoint->target;
+    int err = 0;
+
+    if (client->channel != NULL)
+        return 0;
+    if (endpoint->authority != NULL && *lookup == NULL)
+        *lookup = name_lookup_start(endpoint->authority);
+    if (*lookup != NULL)
+        err = await_lookup(*lookup, call, deadline_ns, &target, msg);
+    if (err == 0)
+        client->channel = channel_open(client->config, endpoint, target);
+    if (err != ERR_DEADLINE) {
+        name_lookup_close(*lookup);
+        *lookup = NULL;
+    }
+    return err;
 }
 
 /* True if the error is transient: another server, or a later retry, may
@@ -52,7 +85,8 @@ static bool is_passing(int err)
 
 static void leave_server(struct client *client)
 {
-    core.grpc_channel_destroy(client->channel);
+    if (client->channel != NULL)
+        core.grpc_channel_destroy(client->channel);
     client->channel = NULL;
     client->at = (client->at + 1) % client->config->n_endpoints;
 }
@@ -87,11 +121,13 @@ static int ask_once(struct client *client, const struct client_call *call,
 {
     struct attempt attempt;
     char *reason;
-    int err;
+    int err = open_channel(client, call, deadline_ns, msg);
     int received;
 
+    if (err < 0)
+        return err;
     free(channel_error());
-    attempt_open(&attempt, channel_of(client), call->method, deadline_ns);
+    attempt_open(&attempt, client->channel, call->method, deadline_ns);
     attempt_send(&attempt, call->request, client->token, true);
     received = receive_unless_canceled(&attempt, call, response);
     err = received == ERR_CANCELED
@@ -135,7 +171,9 @@ static int ask(struct client *client, const struct client_call *call,
             err_set(msg, err, "%s", why.text);
             return err;
         }
-        if (err != ERR_DEADLINE)
+        /* Without a channel, the deadline has passed during a lookup. */
+        if (err != ERR_DEADLINE ||
+            (client->channel == NULL && cause.text[0] == '\0'))
             cause = why;
         leave_server(client);
         (void)nanosleep(&pause, NULL);
@@ -239,10 +277,15 @@ int client_stream_open(struct client *client, const struct client_call *call,
 
     if (err < 0)
         return err;
+    err = open_channel(client, call,
+                       clock_mono_ns() + (uint64_t)call->timeout_ns, msg);
+    if (err < 0) {
+        leave_server(client);
+        return err;
+    }
     stream = mem_zalloc(sizeof(*stream));
     stream->client = client;
-    attempt_open(&stream->attempt, channel_of(client), call->method,
-                 NO_DEADLINE);
+    attempt_open(&stream->attempt, client->channel, call->method, NO_DEADLINE);
     attempt_send(&stream->attempt, call->request, client->token, false);
     *out = stream;
     return 0;
@@ -282,6 +325,8 @@ static int read_endpoints(struct client *client, struct errmsg *msg)
 
     client->endpoints =
         mem_zalloc(config->n_endpoints * sizeof(*client->endpoints));
+    client->lookups =
+        mem_zalloc(config->n_endpoints * sizeof(struct name_lookup *));
     for (size_t i = 0; i < config->n_endpoints && err == 0; i++)
         err = endpoint_parse(config->endpoints[i], tls, &client->endpoints[i],
                              msg);
@@ -320,8 +365,11 @@ void client_close(struct client *client)
         return;
     if (client->channel != NULL)
         core.grpc_channel_destroy(client->channel);
-    for (size_t i = 0; i < client->config->n_endpoints; i++)
+    for (size_t i = 0; i < client->config->n_endpoints; i++) {
+        name_lookup_close(client->lookups[i]);
         endpoint_close(&client->endpoints[i]);
+    }
+    free(client->lookups);
     free(client->endpoints);
     free(client->token);
     free(client);

@@ -9,6 +9,7 @@
 
 struct endpoint {
     char *target;      /* in gRPC's syntax: "dns:///host:port" */
+    char *authority;   /* "host:port" if the host is a name, otherwise NULL */
     char *server_name; /* expected in its certificate; NULL: the host */
     bool tls;
 };
@@ -19,6 +20,17 @@ int endpoint_parse(const char *text, bool tls, struct endpoint *out,
                    struct errmsg *msg);
 void endpoint_close(struct endpoint *endpoint);
 
+struct name_lookup;
+
+/* Starts to resolve an endpoint's authority. */
+struct name_lookup *name_lookup_start(const char *authority);
+/* Sets *target to the addresses in gRPC's syntax; the lookup owns that text.
+ * ERR_DEADLINE: the lookup is still running. ERR_BUSY: it has failed. */
+int name_lookup_wait(struct name_lookup *lookup, uint64_t deadline_ns,
+                     const char **target, struct errmsg *msg);
+/* Does not wait for a running lookup. Accepts NULL. */
+void name_lookup_close(struct name_lookup *lookup);
+
 /* Validates the certificate, key and CA files. Errors have etcd's messages. */
 int credentials_check(const struct client_config *config, struct errmsg *msg);
 /* Creates channel credentials from the current files. The caller releases
@@ -26,9 +38,10 @@ int credentials_check(const struct client_config *config, struct errmsg *msg);
 grpc_channel_credentials *credentials_new(const struct client_config *config,
                                           bool tls);
 
-/* Creates a channel, which makes one connection attempt at its first call. */
+/* Creates a channel to `target`: the endpoint's own, or the result of its lookup. The
+ * channel makes one connection attempt at its first call. */
 grpc_channel *channel_open(const struct client_config *config,
-                           const struct endpoint *endpoint);
+                           const struct endpoint *endpoint, const char *target);
 /* Receives gRPC's log lines for all clients, and records TLS handshake
  * errors. */
 void channel_on_log(struct core_log_record *args);
