@@ -54,7 +54,14 @@ func (s3 *s3Server) stop() {
 }
 
 func awaitPage(ctx context.Context, url string, holds func(page []byte) bool) error {
+	return awaitPageTLS(ctx, url, nil, holds)
+}
+
+func awaitPageTLS(ctx context.Context, url string, certs *certificates, holds func(page []byte) bool) error {
 	client := http.Client{Timeout: 10 * time.Second}
+	if certs != nil {
+		client.Transport = &http.Transport{TLSClientConfig: certs.client.Clone(), ForceAttemptHTTP2: true}
+	}
 	defer client.CloseIdleConnections()
 	for began := time.Now(); time.Since(began) < 5*time.Minute && ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 		if response, err := client.Get(url); err == nil {

@@ -1,6 +1,6 @@
 package main
 
-// Limits the memory of a server with a cgroup, as a container runtime does.
+// Limits the memory or the disk writes of a server with a cgroup, as a container runtime does.
 
 import (
 	"errors"
@@ -17,28 +17,49 @@ type cgroup struct {
 	events string // the file that counts OOM kills
 }
 
-// newCgroup creates a child of this process's cgroup under cgroup v1. Under v2
-// it creates a sibling, because a cgroup with processes cannot limit children.
-func newCgroup(name string, limitMB int) (cgroup, error) {
+// makeCgroup creates a child of this process's cgroup if the controller is on cgroup v1.
+// Under v2 it creates a sibling, because a cgroup with processes cannot limit children.
+func makeCgroup(controller, name string) (g cgroup, isV1 bool, err error) {
 	own, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
-		return cgroup{}, err
+		return g, false, err
 	}
-	var g cgroup
-	var limit, swap string
 	for line := range strings.Lines(string(own)) {
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if parts[1] == "memory" {
-			g = cgroup{filepath.Join("/sys/fs/cgroup/memory", parts[2], name), "memory.oom_control"}
-			limit, swap = "memory.limit_in_bytes", "memory.swappiness"
+		if isV1 = parts[1] == controller; isV1 {
+			g.dir = filepath.Join("/sys/fs/cgroup", controller, parts[2], name)
 			break
 		}
 		if parts[1] == "" {
-			g = cgroup{filepath.Join("/sys/fs/cgroup", filepath.Dir(parts[2]), name), "memory.events"}
-			limit, swap = "memory.max", "memory.swap.max"
+			g.dir = filepath.Join("/sys/fs/cgroup", filepath.Dir(parts[2]), name)
 		}
 	}
-	if err = os.Mkdir(g.dir, 0o755); err == nil {
+	return g, isV1, os.Mkdir(g.dir, 0o755)
+}
+
+// newWriteCgroup limits the write operations on a device, which is given as MAJOR:MINOR.
+func newWriteCgroup(name, device string, perSecond int) (cgroup, error) {
+	g, isV1, err := makeCgroup("blkio", name+"-io")
+	if err == nil && isV1 {
+		err = g.set("blkio.throttle.write_iops_device", fmt.Sprint(device, " ", perSecond))
+	} else if err == nil {
+		err = g.set("io.max", fmt.Sprint(device, " wiops=", perSecond))
+	}
+	if err != nil {
+		g.remove()
+		return cgroup{}, fmt.Errorf("cannot limit disk writes with a cgroup (run as root): %w", err)
+	}
+	return g, nil
+}
+
+func newCgroup(name string, limitMB int) (cgroup, error) {
+	g, isV1, err := makeCgroup("memory", name)
+	limit, swap := "memory.max", "memory.swap.max"
+	g.events = "memory.events"
+	if isV1 {
+		limit, swap, g.events = "memory.limit_in_bytes", "memory.swappiness", "memory.oom_control"
+	}
+	if err == nil {
 		if err = g.set(limit, limitMB*1e6); err != nil {
 			g.remove()
 		}
@@ -54,12 +75,12 @@ func newCgroup(name string, limitMB int) (cgroup, error) {
 	return g, nil
 }
 
-func (g cgroup) set(file string, n int) error {
+func (g cgroup) set(file string, value any) error {
 	f, err := os.OpenFile(filepath.Join(g.dir, file), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprint(f, n)
+	_, err = fmt.Fprint(f, value)
 	return errors.Join(err, f.Close())
 }
 

@@ -128,7 +128,7 @@ func processCPU(pid int) (time.Duration, error) {
 // metric returns the value of a metric without labels.
 func (s *server) metric(ctx context.Context, name string) (n float64, err error) {
 	var found [][]byte
-	if err = awaitPage(ctx, s.url(s.addr)+"/metrics", func(page []byte) bool {
+	if err = awaitPageTLS(ctx, s.url(s.addr)+"/metrics", s.certs, func(page []byte) bool {
 		found = regexp.MustCompile(`\n` + name + ` (\S+)`).FindSubmatch(page)
 		return true
 	}); err != nil {

@@ -42,15 +42,16 @@ func (s *server) delaySyncs(ctx context.Context, delay time.Duration, files ...s
 type peerProxy struct {
 	listener net.Listener
 	target   string
-	cut      sync.Map // the IDs, in hex, of the members whose traffic it discards
+	delay    time.Duration // in each direction
+	cut      sync.Map      // the IDs, in hex, of the members whose traffic it discards
 }
 
-func newPeerProxy(target string) (*peerProxy, error) {
+func newPeerProxy(target string, delay time.Duration) (*peerProxy, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	p := &peerProxy{listener: listener, target: target}
+	p := &peerProxy{listener: listener, target: target, delay: delay}
 	go func() {
 		for near, err := listener.Accept(); err == nil; near, err = listener.Accept() {
 			go p.forward(near)
@@ -60,15 +61,14 @@ func newPeerProxy(target string) (*peerProxy, error) {
 }
 
 func (p *peerProxy) forward(near net.Conn) {
-	defer near.Close()
 	far, err := net.Dial("tcp", p.target)
 	if err != nil {
+		_ = near.Close()
 		return
 	}
-	defer far.Close()
 	link := &peerLink{proxy: p}
-	go link.carry(far, near, true)
-	link.carry(near, far, false)
+	go link.carry(delayed(far, p.delay), near, true)
+	link.carry(delayed(near, p.delay), far, false)
 }
 
 // A peerLink is one connection. Its requests name the member that has opened it.

@@ -21,6 +21,7 @@ import (
 type bench struct {
 	root, tools, dir string
 	chorad           string
+	baseline         string // the binary of an earlier chorad, or empty
 	commit           string
 	reps             int
 	only             []string
@@ -110,6 +111,8 @@ func (b *bench) once(ctx context.Context, w work, program string) (samples,
 	binary := b.chorad
 	if program == "etcd" {
 		binary = b.tool("etcd")
+	} else if program == baselineProgram {
+		binary = b.baseline
 	}
 	var certs *certificates
 	if w.tls {
@@ -126,8 +129,13 @@ func (b *bench) once(ctx context.Context, w work, program string) (samples,
 		}
 		defer os.RemoveAll(dir)
 		all = append(all, &server{program: program, binary: binary, dir: dir,
-			name: fmt.Sprintf("m%d", i), more: w.flags, certs: certs, proxied: w.proxied})
-		if program == "chorad" {
+			name: fmt.Sprintf("m%d", i), more: w.flags, certs: certs, proxied: w.proxied, peerDelay: w.peerDelay})
+		detach, err := w.disk.attach(ctx, all[i])
+		if err != nil {
+			return nil, err
+		}
+		defer detach()
+		if program != "etcd" {
 			all[i].more = slices.Concat(w.flags, w.choradFlags)
 		}
 		if limit := cmp.Or(b.overload.memoryLimitMB, w.memoryLimitMB); limit > 0 {
@@ -245,6 +253,8 @@ func (b *bench) report(all results, failures map[string]string) string {
 		fmt.Fprintf(&t, "\n%s", degradedTable(b))
 	} else if strings.HasPrefix(b.section(), "backup") {
 		fmt.Fprintf(&t, "\n%s", backupTable(b, all))
+	} else if strings.HasPrefix(b.section(), "cloud") {
+		fmt.Fprintf(&t, "\n%s", cloudTable(b, all))
 	} else {
 		fmt.Fprintf(&t, "\n%s", b.table(all, failures))
 	}
@@ -293,6 +303,7 @@ func main() {
 	var failovers int
 	flag.StringVar(&b.root, "root", ".", "the repository")
 	flag.StringVar(&b.chorad, "chorad", "", "chorad's binary")
+	flag.StringVar(&b.baseline, "baseline", "", "the binary of an earlier chorad, to compare with")
 	flag.StringVar(&b.tools, "tools", "", "where etcd and benchmark are")
 	flag.StringVar(&parent, "dir", os.TempDir(), "where data goes")
 	flag.StringVar(&only, "only", "", "works or groups, with commas between")
@@ -309,6 +320,9 @@ func main() {
 	b.programs = []string{"chorad", "etcd"}
 	if alone {
 		b.programs = b.programs[:1]
+	}
+	if b.baseline != "" {
+		b.programs = append(b.programs, baselineProgram)
 	}
 	b.sizes(short)
 	if short {
@@ -379,6 +393,9 @@ func (b *bench) main(parent, document string) int {
 	share := others(before, busyNow())
 	report := b.report(all, failures)
 	fmt.Print(b.conditions(share), report)
+	if b.baseline != "" {
+		fmt.Print("\n", baselineTable(b, all))
+	}
 	for what, reason := range failures {
 		fmt.Fprintf(os.Stderr, "failed: %s: %s\n", what, reason)
 	}

@@ -38,7 +38,7 @@ func mixedTLSWorks() []work {
 	return []work{
 		mixedTLSWork(row{name: "mixed-tls-rate", title: "10,000 reads and 5,000 puts per second",
 			aims: []aim{cheap}}, []aim{{of: "p95", alone: 10}}, []aim{{of: "p95", alone: 20}},
-			offerMixedRate),
+			func(conns []*conn) *steady { return offerRates(conns, mixedReads, mixedPuts) }),
 		mixedTLSWork(row{name: "mixed-tls-peak", aims: []aim{cheap},
 			title: fmt.Sprintf("saturation: 70 %% reads and 30 %% puts, %d in flight",
 				mixedConns*mixedDepth)}, nil, nil,
@@ -51,20 +51,33 @@ func mixedTLSWork(r row, readAims, putAims []aim, start func([]*conn) *steady) w
 		rows: []row{r, {name: r.name + "-reads", title: "its reads", aims: readAims},
 			{name: r.name + "-puts", title: "its puts", aims: putAims}},
 		run: func(ctx context.Context, b *bench, s *server) (samples, error) {
+			if err := loadMixedKeys(ctx, s); err != nil {
+				return nil, err
+			}
 			conns, err := dialMembers(s, mixedConns)
 			if err != nil {
 				return nil, err
 			}
 			defer closeAll(conns)
-			v := value(valueSize)
-			if _, err := floodOn(ctx, conns, mixedKeys, 1, pathPut, func(i int) []byte {
-				return putRequest(nil, key(i), v)
-			}); err != nil {
-				return nil, fmt.Errorf("cannot load the keys: %w", err)
-			}
-			time.Sleep(settle)
-			return measureCalls(ctx, s, r.name, b.steadyFor, func() *steady { return start(conns) })
+			return measureCalls(s, r.name, func() *steady { return start(conns) },
+				func() error { return sleepUntil(ctx, time.Now().Add(b.steadyFor)) })
 		}}
+}
+
+func loadMixedKeys(ctx context.Context, s *server) error {
+	conns, err := dialMembers(s, mixedConns)
+	if err != nil {
+		return err
+	}
+	defer closeAll(conns)
+	v := value(valueSize)
+	if _, err := floodOn(ctx, conns, mixedKeys, 1, pathPut, func(i int) []byte {
+		return putRequest(nil, key(i), v)
+	}); err != nil {
+		return fmt.Errorf("cannot load the keys: %w", err)
+	}
+	time.Sleep(settle)
+	return nil
 }
 
 // dialMembers spreads n connections evenly over the cluster.
@@ -93,13 +106,12 @@ func mixedCalls(putShare float64) func(int) (string, []byte) {
 	}
 }
 
-// offerMixedRate limits the calls in flight, so that a server that cannot keep up runs
+// offerRates limits the calls in flight, so that a server that cannot keep up runs
 // at its saturation rate instead of timing out. A call that waits for a slot is late.
-func offerMixedRate(conns []*conn) *steady {
-	const rate = mixedReads + mixedPuts
+func offerRates(conns []*conn, reads, puts int) *steady {
 	s := newSteady(conns)
 	s.slots = make(chan struct{}, len(conns)*mixedDepth)
-	go s.run(rate, mixedCalls(float64(mixedPuts)/rate))
+	go s.run(reads+puts, mixedCalls(float64(puts)/float64(reads+puts)))
 	return s
 }
 
@@ -132,19 +144,14 @@ func saturate(conns []*conn, depth int, next func(int) (string, []byte)) *steady
 	return s
 }
 
-// measureCalls runs a load for the given time. It then waits for the calls in flight.
+// measureCalls runs a load until `wait` returns. It then waits for the calls in flight.
 // It returns samples for all calls, for the reads and for the puts.
-func measureCalls(ctx context.Context, s *server, name string, length time.Duration,
-	start func() *steady) (samples, error) {
+func measureCalls(s *server, name string, start func() *steady, wait func() error) (samples, error) {
 	var calls int
 	parts := samples{}
 	out, err := measured(s, 1, func() (sample, error) {
 		began, load := time.Now(), start()
-		select {
-		case <-time.After(length):
-		case <-ctx.Done():
-		}
-		if err := errors.Join(load.finish(), ctx.Err()); err != nil {
+		if err := errors.Join(wait(), load.finish()); err != nil {
 			return sample{}, err
 		}
 		took := time.Since(began)
@@ -158,7 +165,7 @@ func measureCalls(ctx context.Context, s *server, name string, length time.Durat
 				failed: failed}
 		}
 		return sample{rate: float64(calls-failed) / took.Seconds(), p: percentiles(latencies(all)),
-			failed: failed}, nil
+			failed: failed, took: took.Seconds()}, nil
 	})
 	out.cpu /= float64(max(calls, 1))
 	parts[name] = out

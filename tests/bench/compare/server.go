@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,7 +17,7 @@ import (
 
 // A server is one process of one of the two programs, with its directory.
 type server struct {
-	program   string // "chorad" or "etcd"
+	program   string // "chorad", "etcd" or baselineProgram
 	binary    string
 	dir       string
 	name      string
@@ -26,10 +27,12 @@ type server struct {
 	more      []string  // flags
 	elsewhere bool      // it gets only what others leave of the processors
 	cgroup    cgroup
+	prefix    []string      // a command that executes the server
 	certs     *certificates // nil without TLS
 	proxied   bool
-	proxy     *peerProxy // at its peer URL, if proxied
-	id        uint64     // see learnIDs
+	peerDelay time.Duration // that its proxy adds
+	proxy     *peerProxy    // at its peer URL, if proxied
+	id        uint64        // see learnIDs
 	cmd       *exec.Cmd
 	exited    chan struct{}
 }
@@ -95,7 +98,7 @@ func (s *server) place() error {
 	s.addr = fmt.Sprintf("127.0.0.1:%d", client)
 	s.peer = s.url(fmt.Sprintf("127.0.0.1:%d", peer))
 	if err == nil && s.proxied {
-		if s.proxy, err = newPeerProxy(fmt.Sprintf("127.0.0.1:%d", peer)); err == nil {
+		if s.proxy, err = newPeerProxy(fmt.Sprintf("127.0.0.1:%d", peer), s.peerDelay); err == nil {
 			s.peer = s.url(s.proxy.listener.Addr().String())
 		}
 	}
@@ -110,7 +113,7 @@ func (s *server) launch() error {
 		return err
 	}
 	defer log.Close()
-	args := s.cgroup.wrap(append([]string{s.binary}, s.flags()...))
+	args := s.cgroup.wrap(slices.Concat(s.prefix, []string{s.binary}, s.flags()))
 	s.cmd = exec.Command(args[0], args[1:]...)
 	if s.elsewhere {
 		s.cmd = exec.Command("chrt", append([]string{"--idle", "0"}, s.cmd.Args...)...)

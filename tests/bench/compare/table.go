@@ -32,6 +32,8 @@ func middle(all []sample) (out sample) {
 	out.quiet = of(func(s sample) float64 { return s.quiet })
 	out.took = of(func(s sample) float64 { return s.took })
 	out.damage.growthMB = of(func(s sample) float64 { return s.damage.growthMB })
+	out.writes.syncs = of(func(s sample) float64 { return s.writes.syncs })
+	out.writes.bytes = of(func(s sample) float64 { return s.writes.bytes })
 	for i := range out.p {
 		out.p[i] = of(func(s sample) float64 { return s.p[i] })
 	}

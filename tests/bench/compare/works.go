@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"slices"
+	"time"
 )
 
 // sample is what one run of one work on one program gave. Works that aren't
@@ -15,7 +16,8 @@ type sample struct {
 	quiet float64 // of a tail: the p99 without the disturbance
 	took  float64 // and how many seconds that lasted
 
-	damage damage // of an overload
+	damage damage     // of an overload
+	writes diskCounts // per second
 
 	failed int
 	over   bool   // value is how long it was waited for, in vain
@@ -61,6 +63,9 @@ type work struct {
 	proxied bool     // each peer URL has a peerProxy
 	flags   []string // of the server, beside its defaults
 	run     func(context.Context, *bench, *server) (samples, error)
+
+	disk      diskKind
+	peerDelay time.Duration // in each direction; needs `proxied`
 
 	choradFlags   []string // flags that etcd does not have
 	memoryLimitMB int      // of each member, unless -memory-limit is set
@@ -186,7 +191,7 @@ func works(b *bench) []work {
 	}, slices.Concat(clusterWorks(), loginWorks(), tailWorks(),
 		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube),
 		overloadWorks(b.overload), backupWorks(b.backup), mixedTLSWorks(),
-		degradedWorks(), []work{
+		degradedWorks(), cloudWorks(), waitingWorks(), []work{
 			compactionWork(b.overload),
 			hugeWork(b.overload),
 			kubeWritesWork(b.overload),

@@ -1,0 +1,90 @@
+package main
+
+// Gives a member a disk like a cloud volume, and counts what the members write.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const cloudDiskBytes = 2 << 30
+
+// A diskKind describes each member's disk. The zero value is the machine's own disk.
+type diskKind struct {
+	writesPerSecond int // a file system of its own, on a device with this limit
+	syncDelay       time.Duration
+}
+
+// attach prepares the member's directory. The result undoes that, once the member has exited.
+func (k diskKind) attach(ctx context.Context, s *server) (detach func(), err error) {
+	if k.syncDelay > 0 {
+		// With -D, the member keeps its process ID. With --seccomp-bpf, only syncs stop it.
+		s.prefix = []string{"strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync",
+			"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", k.syncDelay.Microseconds())}
+	}
+	if k.writesPerSecond == 0 {
+		return func() {}, nil
+	}
+	if err := mountLoopDevice(ctx, s.dir); err != nil {
+		return nil, fmt.Errorf("cannot mount a loop device (run as root): %w", err)
+	}
+	var limit cgroup
+	detach = func() {
+		limit.remove()
+		_ = unix.Unmount(s.dir, unix.MNT_DETACH)
+	}
+	device, err := deviceOf(s.dir)
+	if err == nil {
+		limit, err = newWriteCgroup(filepath.Base(s.dir), device, k.writesPerSecond)
+	}
+	if err != nil {
+		detach()
+		return nil, err
+	}
+	s.prefix = limit.wrap(s.prefix)
+	return detach, nil
+}
+
+// mountLoopDevice mounts a new ext4 file system. Unmounting it frees the device and its file.
+func mountLoopDevice(ctx context.Context, dir string) error {
+	image := dir + ".img"
+	defer os.Remove(image)
+	err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, cloudDiskBytes))
+	if err == nil {
+		// Lazy initialization would write in the background during the measurement.
+		_, err = run(ctx, "mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
+	}
+	if err == nil {
+		_, err = run(ctx, "mount", "-o", "loop", image, dir)
+	}
+	return err
+}
+
+// deviceOf returns the block device that holds a directory, as MAJOR:MINOR.
+func deviceOf(dir string) (string, error) {
+	var stat unix.Stat_t
+	err := unix.Stat(dir, &stat)
+	return fmt.Sprintf("%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev)), err
+}
+
+// diskCounts are sums over the members.
+type diskCounts struct{ syncs, bytes float64 }
+
+// countWrites returns the members' WAL syncs, and the bytes that they have sent to their disks.
+func (s *server) countWrites(ctx context.Context) (sum diskCounts, err error) {
+	for _, m := range s.members() {
+		syncs, err1 := m.metric(ctx, "etcd_disk_wal_fsync_duration_seconds_count")
+		bytes, err2 := m.proc("io", "write_bytes:")
+		if err := errors.Join(err1, err2); err != nil {
+			return sum, err
+		}
+		sum.syncs, sum.bytes = sum.syncs+syncs, sum.bytes+bytes
+	}
+	return sum, nil
+}
