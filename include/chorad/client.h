@@ -54,8 +54,8 @@ struct client_call {
     const ProtobufCMessageDescriptor *response_type;
     int64_t timeout_ns;
     struct arena *arena; /* holds the response */
-    /* Optional, for client_call. Another thread sets it to end the call with
-     * ERR_CANCELED within a second. */
+    /* Optional. Another thread sets it to end the call with ERR_CANCELED within
+     * a second. An open stream ignores it. */
     const atomic_bool *canceled;
 };
 

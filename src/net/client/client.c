@@ -15,6 +15,8 @@
 #define PAUSE_MIN_NS (50 * NS_PER_MS)
 #define PAUSE_MAX_NS (800 * NS_PER_MS)
 #define CANCEL_POLL_NS (100 * NS_PER_MS)
+/* As often as gRPC's own resolvers. */
+#define RESOLVE_AGAIN_NS (30 * NS_PER_S)
 
 struct client {
     const struct client_config *config;
@@ -23,6 +25,8 @@ struct client {
     struct name_lookup **lookups;
     size_t at;             /* index of the current endpoint */
     grpc_channel *channel; /* to that endpoint, or NULL */
+    char *addresses;       /* the channel's target, if it came from a lookup */
+    uint64_t resolved_ns;  /* when the last lookup was found to have ended */
     char *token;           /* NULL: not authenticated; "": auth is disabled */
 };
 
@@ -51,28 +55,47 @@ static int await_lookup(struct name_lookup *lookup,
     return err_set(msg, ERR_CANCELED, "%s", err_text(ERR_CANCELED));
 }
 
-/* Opens a channel to the current endpoint, unless there is one. */
+static void close_channel(struct client *client)
+{
+    if (client->channel != NULL)
+        core.grpc_channel_destroy(client->channel);
+    client->channel = NULL;
+    free(client->addresses);
+    client->addresses = NULL;
+}
+
+/* Opens a channel to the current endpoint, unless there is one. The name of an open
+ * channel is resolved again from time to time. No call waits for that lookup, and the
+ * channel is replaced only if the addresses have changed. */
 static int open_channel(struct client *client, const struct client_call *call,
                         uint64_t deadline_ns, struct errmsg *msg)
 {
     const struct endpoint *endpoint = &client->endpoints[client->at];
     struct name_lookup **lookup = &client->lookups[client->at];
+    bool is_open = client->channel != NULL;
     const char *target = endpoint->target;
-    int err = 0;
+    int err;
 
-    if (client->channel != NULL)
-        return 0;
-    if (endpoint->authority != NULL && *lookup == NULL)
-        *lookup = name_lookup_start(endpoint->authority);
-    if (*lookup != NULL)
-        err = await_lookup(*lookup, call, deadline_ns, &target, msg);
-    if (err == 0)
+    if (endpoint->authority == NULL && !is_open)
         client->channel = channel_open(client->config, endpoint, target);
+    if (endpoint->authority == NULL ||
+        (is_open && clock_mono_ns() - client->resolved_ns < RESOLVE_AGAIN_NS))
+        return 0;
+    if (*lookup == NULL)
+        *lookup = name_lookup_start(endpoint->authority);
+    err = is_open ? name_lookup_wait(*lookup, 0, &target, NULL)
+                  : await_lookup(*lookup, call, deadline_ns, &target, msg);
+    if (err == 0 && (!is_open || strcmp(target, client->addresses) != 0)) {
+        close_channel(client);
+        client->channel = channel_open(client->config, endpoint, target);
+        client->addresses = mem_strdup(target);
+    }
     if (err != ERR_DEADLINE) {
         name_lookup_close(*lookup);
         *lookup = NULL;
+        client->resolved_ns = clock_mono_ns();
     }
-    return err;
+    return is_open ? 0 : err;
 }
 
 /* True if the error is transient: another server, or a later retry, may
@@ -85,9 +108,7 @@ static bool is_passing(int err)
 
 static void leave_server(struct client *client)
 {
-    if (client->channel != NULL)
-        core.grpc_channel_destroy(client->channel);
-    client->channel = NULL;
+    close_channel(client);
     client->at = (client->at + 1) % client->config->n_endpoints;
 }
 
@@ -363,8 +384,7 @@ void client_close(struct client *client)
 {
     if (client == NULL)
         return;
-    if (client->channel != NULL)
-        core.grpc_channel_destroy(client->channel);
+    close_channel(client);
     for (size_t i = 0; i < client->config->n_endpoints; i++) {
         name_lookup_close(client->lookups[i]);
         endpoint_close(&client->endpoints[i]);

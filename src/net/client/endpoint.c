@@ -39,7 +39,7 @@ static bool has_ip_address(const char *authority)
 
 static void read_authority(const char *text, struct endpoint *out)
 {
-    char *authority = mem_printf("%.*s", (int)strcspn(text, "/"), text);
+    char *authority = mem_printf("%.*s", (int)strcspn(text, "/?#"), text);
 
     out->target = mem_printf("dns:///%s", authority);
     if (has_ip_address(authority))
@@ -70,7 +70,7 @@ int endpoint_parse(const char *text, bool tls, struct endpoint *out,
                        "endpoint \"%s\" has an unsupported scheme; use http:// "
                        "or https://",
                        text);
-    if (strcspn(rest, "/") == 0)
+    if (strcspn(rest, "/?#") == 0)
         return err_set(msg, ERR_INVALID, "endpoint \"%s\" has no host", text);
     read_authority(rest, out);
     return 0;

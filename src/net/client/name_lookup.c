@@ -74,6 +74,10 @@ static void run_name_lookup(struct pool_job *job)
     struct addrinfo *addresses;
 
     lookup->code = getaddrinfo(lookup->host, lookup->port, &hints, &addresses);
+    /* These mean the loopback addresses, even if /etc/hosts lacks them. */
+    if (lookup->code != 0 &&
+        (lookup->host[0] == '\0' || strcmp(lookup->host, "localhost") == 0))
+        lookup->code = getaddrinfo(NULL, lookup->port, &hints, &addresses);
     if (lookup->code != 0)
         return;
     write_target(&lookup->target, addresses);

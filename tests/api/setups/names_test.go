@@ -28,7 +28,7 @@ func TestCommandsWhileDNSIsSilent(t *testing.T) {
 	harness.Must(t, err)
 	defer dns.Close()
 
-	harness.Run(t, harness.Chorad(t), "certs", "--out", dir, "--members=m", "--host=ipv4.test,both.test").Expect(t, 0, "")
+	harness.Run(t, harness.Chorad(t), "certs", "--out", dir, "--members=m", "--host=ipv4.test,both.test,localhost").Expect(t, 0, "")
 	s := harness.Start(t, harness.Options{ClientTLS: &tls.Config{InsecureSkipVerify: true},
 		Args: []string{"--cert-file", in("m/server.pem"), "--key-file", in("m/server.key")}})
 	_, port, _ := net.SplitHostPort(s.Endpoint)
@@ -44,4 +44,8 @@ func TestCommandsWhileDNSIsSilent(t *testing.T) {
 	// The member listens only at the IPv4 address.
 	resize("1ms", patience, "both.test").Expect(t, 0, "has 1 member")
 	resize("1ms", patience, "other.test").Expect(t, 1, "Hostname Verification Check failed")
+
+	// Without a DNS server, lookups fail at once. /etc/hosts lacks this name.
+	harness.Must(t, dns.Close())
+	resize("1ms", patience, "localhost").Expect(t, 0, "has 1 member")
 }
