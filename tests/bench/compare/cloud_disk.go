@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -76,15 +78,33 @@ func deviceOf(dir string) (string, error) {
 // diskCounts are sums over the members.
 type diskCounts struct{ syncs, bytes float64 }
 
-// countWrites returns the members' WAL syncs, and the bytes that they have sent to their disks.
+// countWrites returns the members' WAL syncs, and the bytes written to their devices. On the
+// machine's own disk, these include the writes of other programs.
 func (s *server) countWrites(ctx context.Context) (sum diskCounts, err error) {
+	counted := map[string]bool{}
 	for _, m := range s.members() {
 		syncs, err1 := m.metric(ctx, "etcd_disk_wal_fsync_duration_seconds_count")
-		bytes, err2 := m.proc("io", "write_bytes:")
+		device, err2 := deviceOf(m.dir)
 		if err := errors.Join(err1, err2); err != nil {
 			return sum, err
 		}
-		sum.syncs, sum.bytes = sum.syncs+syncs, sum.bytes+bytes
+		sum.syncs += syncs
+		if !counted[device] {
+			sum.bytes += bytesWritten(device)
+		}
+		counted[device] = true
 	}
 	return sum, nil
+}
+
+// bytesWritten returns 0 for a file system that has no block device of its own.
+func bytesWritten(device string) float64 {
+	const sectorsField, sectorBytes = 6, 512
+	text, _ := os.ReadFile("/sys/dev/block/" + device + "/stat")
+	fields := strings.Fields(string(text))
+	if len(fields) <= sectorsField {
+		return 0
+	}
+	sectors, _ := strconv.ParseFloat(fields[sectorsField], 64)
+	return sectors * sectorBytes
 }
