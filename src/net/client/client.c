@@ -66,7 +66,7 @@ static void close_channel(struct client *client)
 
 /* Opens a channel to the current endpoint, unless there is one. The name of an open
  * channel is resolved again from time to time. No call waits for that lookup, and the
- * channel is replaced only if the addresses have changed. */
+ * channel is replaced only if the addresses or their order have changed. */
 static int open_channel(struct client *client, const struct client_call *call,
                         uint64_t deadline_ns, struct errmsg *msg)
 {

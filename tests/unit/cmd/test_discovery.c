@@ -165,6 +165,7 @@ static void test_endpoints(void **state)
         {"127.0.0.1:2379", true, "dns:///127.0.0.1:2379", true, NULL},
         {"http://[::1]:2379/", true, "dns:///[::1]:2379", false, NULL},
         {"https://host:2379/a/b", false, "dns:///host:2379", true, NULL},
+        {"http://host:2379?a=b", false, "dns:///host:2379", false, NULL},
         {"unix:///run/etcd.sock", true, "unix:/run/etcd.sock", false,
          "etcd.sock"},
         {"unixs://localhost:2379", false, "unix:localhost:2379", true,
