@@ -1,7 +1,9 @@
 package harness
 
 import (
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -55,9 +57,28 @@ func (c *Cluster) newMember(binary string) *Server {
 // Join chooses name, ports and directory of one more member that is going to
 // join the others: they have to be told first, it isn't started.
 func (c *Cluster) Join(binary string) *Server {
+	Await(c.t, "the cluster version", func() bool { return !c.lacksVersion() })
 	s := c.newMember(binary)
 	s.Cluster, s.Existing = c.Initial(), true
 	return s
+}
+
+// lacksVersion reports whether a new cluster has yet to decide its version. That can take 4 s.
+// A member that is added meanwhile keeps the version at 3.0, and can then not join.
+func (c *Cluster) lacksVersion() bool {
+	if len(c.Members) == 0 || slices.ContainsFunc(c.Members, func(s *Server) bool { return !s.Alive() }) {
+		return false
+	}
+	client := c.Members[0].HTTP(5 * time.Second)
+	defer client.CloseIdleConnections()
+	response, err := client.Get(c.Members[0].ClientURL + "/version")
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	var version struct{ Etcdcluster string }
+	return json.NewDecoder(response.Body).Decode(&version) == nil &&
+		(version.Etcdcluster == "not_decided" || version.Etcdcluster == "3.0.0")
 }
 
 // Forget takes a member out of the list, and ends its process.
