@@ -114,14 +114,17 @@ static bool review_conf_change(struct raft *r, struct raft_entry *entry,
     return true;
 }
 
-/* Returns true if the new entries, which follow index `earlier`, should be held
- * back. While earlier entries are neither on the leader's disk nor committed,
- * the followers are busy with them too. New entries then wait and are sent
- * together, which saves messages and syncs on every member. The leader's sync
- * or a follower's response releases them, whichever comes first, so neither a
- * slow disk nor a slow link alone delays them. */
-static bool holds_appends(const struct raft *r, uint64_t earlier)
+/* Returns true if new entries should be held back. While those of an earlier
+ * update are neither on the leader's disk nor committed, the followers are busy
+ * with them too. New entries then wait and are sent together, which saves
+ * messages and syncs on every member. The leader's sync or a follower's response
+ * releases them, whichever comes first, so neither a slow disk nor a slow link
+ * alone delays them. Entries of the same update do not hold each other back:
+ * a follower would sync twice where the leader syncs once. */
+static bool holds_appends(const struct raft *r)
 {
+    uint64_t earlier = r->log.in_progress - 1;
+
     return !r->config.eager_messages && r->log.committed < earlier &&
            tracker_find(&r->trk, r->id)->match < earlier;
 }
@@ -145,7 +148,7 @@ int core_propose(struct raft *r, struct raft_entry *entries, size_t count)
             return ERR_INVALID;
     if (!core_append(r, entries, count))
         return ERR_AGAIN;
-    if (!holds_appends(r, last))
+    if (!holds_appends(r))
         core_bcast_append(r);
     return 0;
 }

@@ -378,6 +378,20 @@ static void held_entries_commit_without_the_leaders_disk(void **state)
     assert_int_equal(c->members[2].applied, 5);
 }
 
+static void entries_of_one_update_are_not_held(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    open_cluster(c, 3, small_config());
+    lead(c, 1);
+    for (size_t id = 1; id <= 3; id++)
+        c->members[id].disk_stalls = true;
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(propose(c, 1), 0);
+    settle(c);
+    assert_int_equal(raft_last_index(c->members[2].raft), 5);
+}
+
 static void learners_vouch_for_nobody(void **state)
 {
     (void)state;
@@ -867,6 +881,7 @@ int main(void)
         TEST(a_probe_recovers_a_lost_response),
         TEST(reads_probe_once_per_heartbeat_interval),
         TEST(the_leaders_sync_releases_held_entries),
+        TEST(entries_of_one_update_are_not_held),
         TEST(held_entries_commit_without_the_leaders_disk),
         TEST(learners_vouch_for_nobody),
         TEST(old_requests_vouch_for_no_other),
