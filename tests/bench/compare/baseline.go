@@ -24,6 +24,7 @@ func waitingWorks() (all []work) {
 			return b.loneRanges * 3, []string{"range", string(key(0)), "--consistency=l"}
 		}))
 	}
+	all = append(all, afterBurstWork(4), afterBurstWork(32))
 	return append(all, work{name: "idle", group: "waiting", asked: true, members: 3, run: idleCPU,
 		rows: []row{{name: "idle", title: "three idle members: CPU", unit: "ms/s"}}})
 }
@@ -36,6 +37,21 @@ func waitingWork(call string, clients, members int, load func(*bench) (total int
 			return benchmark(ctx, b, s, clients, clients, total, args...)
 		})
 	w.group, w.asked, w.members = "waiting", true, members
+	return w
+}
+
+// afterBurstWork shows whether a few clients pay for the batching that many clients caused.
+func afterBurstWork(clients int) work {
+	w := benchWork(fmt.Sprintf("put-%d-after-burst", clients),
+		fmt.Sprintf("3 members, %d clients right after 1,000: put", clients), nil,
+		func(ctx context.Context, b *bench, s *server) (sample, error) {
+			put := append([]string{"put"}, sized(b)...)
+			if _, err := benchmark(ctx, b, s, 100, 1000, b.puts/10, put...); err != nil {
+				return sample{}, err
+			}
+			return benchmark(ctx, b, s, clients, clients, b.lonePuts*2, put...)
+		})
+	w.group, w.asked, w.members = "waiting", true, 3
 	return w
 }
 

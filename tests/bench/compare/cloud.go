@@ -1,6 +1,6 @@
 package main
 
-// Measures three members at fixed rates, on disks and links like those of a cloud.
+// Measures clusters at fixed rates, on disks and links like those of a cloud.
 
 import (
 	"context"
@@ -16,12 +16,14 @@ type cloudSetup struct {
 	disk        diskKind
 	peerDelay   time.Duration
 	tls         bool
+	isAlone     bool // one member instead of three
 }
 
 var cloudSetups = []cloudSetup{
 	{name: "local", title: "local disk, TLS", tls: true},
 	{name: "3000", title: "3,000 writes/s", disk: diskKind{writesPerSecond: 3000}},
 	{name: "500", title: "500 writes/s", disk: diskKind{writesPerSecond: 500}},
+	{name: "500-alone", title: "500 writes/s, one member", disk: diskKind{writesPerSecond: 500}, isAlone: true},
 	{name: "distant", title: "2 ms per sync, 1 ms between members",
 		disk: diskKind{syncDelay: 2 * time.Millisecond}, peerDelay: time.Millisecond},
 }
@@ -33,10 +35,11 @@ type cloudLoad struct {
 }
 
 var cloudLoads = []cloudLoad{
-	{"light", "200 puts/s", 0, 200, false},
 	{"puts", "5,000 puts/s", 0, mixedPuts, false},
 	{"mixed", "also 10,000 reads/s", mixedReads, mixedPuts, false},
 	{"compact", "also a compaction", mixedReads, mixedPuts, true},
+	// This one comes last, because a new member preallocates a WAL segment after a few writes.
+	{"light", "200 puts/s", 0, 200, false},
 }
 
 // A compaction is measured until it ends, but at least this long.
@@ -46,6 +49,9 @@ func cloudWorks() (all []work) {
 	for _, setup := range cloudSetups {
 		w := work{name: "cloud-" + setup.name, group: "cloud", asked: true, members: 3,
 			tls: setup.tls, disk: setup.disk, peerDelay: setup.peerDelay, proxied: setup.peerDelay > 0}
+		if setup.isAlone {
+			w.members = 1
+		}
 		for _, load := range cloudLoads {
 			name := w.name + "-" + load.name
 			w.rows = append(w.rows, row{name: name, title: setup.title + ": " + load.title},
