@@ -101,7 +101,8 @@ chorad_module(replay backup_io filter domain snapshot data_dir DIR backup/replay
 # them.
 chorad_group(node)
 chorad_module(import data_dir quota_fit snapshot wal raft cluster alarm json)
-chorad_module(node_flow base DIR flow HEADERS chorad/write_limits.h chorad/write_rate.h)
+chorad_module(node_flow base DIR flow
+  HEADERS chorad/batching.h chorad/write_limits.h chorad/write_rate.h)
 chorad_module(node_health raft DIR health HEADERS chorad/node_health.h node/health/report.h)
 chorad_module(node_engine node_flow node_health request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h)

@@ -9,6 +9,8 @@
 struct write_limits {
     /* A shard's proposals in Raft. Further ones wait in its proposal queue. */
     uint64_t window_bytes;
+    /* With fewer clients than this, no proposal waits for a batch (chorad/batching.h). */
+    uint64_t batching_clients;
     /* Committed but unapplied entries above which new requests are refused. The second
      * limit is for lease revocations, with `priority_requests`. */
     uint64_t unapplied_entries;

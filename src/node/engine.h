@@ -55,6 +55,7 @@
 #define CHORAD_NODE_ENGINE_H
 
 #include "chorad/base/metrics.h"
+#include "chorad/batching.h"
 #include "chorad/node_request.h"
 #include "chorad/raft.h"
 #include "chorad/wal.h"
@@ -153,6 +154,19 @@ struct proposals {
     uint64_t lost_before;
     /* Only the end of a sync wakes the loop for new requests. */
     atomic_bool batching;
+};
+
+/* intake.c: a leader's pauses between batches of proposals. */
+struct intake {
+    struct batching policy;
+    uv_timer_t timer;
+    _Atomic uint64_t queued; /* in proposals.queue */
+    /* During a pause, the value of `queued` that wakes the loop; otherwise 0. */
+    _Atomic uint64_t wake_at;
+    uint64_t forwarded;  /* entries that were deferred in this pause */
+    uint64_t last_index; /* of the log, when the last pump began */
+    bool is_paused;
+    bool has_expired;
 };
 
 /* deferred.c: proposals from other members that cannot be accepted yet. */
@@ -411,6 +425,7 @@ struct engine {
     struct appends appends;
     struct sync_gate sync_gate;
     struct proposals proposals;
+    struct intake intake;
     struct deferred_list deferred;
     struct reads reads;
     struct freshness freshness;

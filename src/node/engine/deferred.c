@@ -1,8 +1,8 @@
 /* Holds proposals from other members that cannot be accepted yet, for example
- * during a leadership transfer or a configuration change, while the store's
- * backlog is too large, or while this member knows no leader. Their sender
- * waits for the result. Holding them has no effect that a slow network could
- * not have. */
+ * between two batches (intake.c), during a leadership transfer or a
+ * configuration change, while the store's backlog is too large, or while this
+ * member knows no leader. Their sender waits for the result. Holding them has no
+ * effect that a slow network could not have. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -27,6 +27,8 @@ bool engine_must_defer(const struct engine *engine,
 
     if (message->type != RAFT_MSG_PROP)
         return false;
+    if (engine->intake.is_paused)
+        return true;
     load.unflushed_bytes = engine->hooks->unflushed_bytes(engine->arg);
     if (write_decide(WRITE_FORWARDED, load) == WRITE_WAIT)
         return true;
@@ -68,6 +70,8 @@ void engine_defer(struct engine *engine, const struct raft_message *message)
     deferred->bytes = bytes;
     deferred->message = raft_message_copy(message);
     engine->deferred.bytes += bytes;
+    if (engine->intake.is_paused)
+        engine->intake.forwarded += message->entry_count;
     while (*at != NULL)
         at = &(*at)->next;
     *at = deferred;

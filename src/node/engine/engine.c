@@ -36,7 +36,7 @@ static void engine_turn(void *arg)
 
     engine_take_appended(engine);
     loop_timer_part(TURN_REQUESTS);
-    if (!behind)
+    if (engine_resume_intake(engine) && !behind)
         engine_take_requests(engine);
     loop_timer_part(TURN_READS);
     engine_take_barriers(engine);
@@ -213,6 +213,7 @@ void engine_start(struct engine *engine)
     engine->tick.data = engine;
     CHECK(uv_timer_start(&engine->tick, engine_tick, every_ms, every_ms) == 0);
     engine_fast_failover_open(engine);
+    engine_open_intake(engine);
     engine->freshness.last_tick_ns = clock_mono_ns();
     engine->leadership.opened_ns = engine->freshness.last_tick_ns;
     engine_metrics_open(engine);
@@ -228,6 +229,7 @@ void engine_stop(struct engine *engine)
     atomic_store(&engine->reads.free, false);
     uv_timer_stop(&engine->tick);
     uv_timer_stop(&engine->fast_failover.timer);
+    engine_end_pause(engine);
     /* Refuse the queued requests and barriers, then fail those that already wait. */
     engine_take_requests(engine);
     engine_take_barriers(engine);
@@ -290,6 +292,7 @@ void engine_close_handles(struct engine *engine, void (*ended)(void *arg))
     uv_handle_t *handles[] = {(uv_handle_t *)&engine->wake.poll,
                               (uv_handle_t *)&engine->wake.before_poll,
                               (uv_handle_t *)&engine->tick,
+                              (uv_handle_t *)&engine->intake.timer,
                               (uv_handle_t *)&engine->fast_failover.timer};
 
     engine->ended = ended;

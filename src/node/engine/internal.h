@@ -21,6 +21,8 @@ void wake_up(struct wake *wake);
 /* Schedules another call of `turn` for leftover work, after the loop has polled
  * its sockets and timers. */
 void wake_again(struct wake *wake);
+/* Calls `turn` at once. Only the loop's own callbacks may use it. */
+void wake_now(struct wake *wake);
 void wake_close(struct wake *wake);
 
 /* ---- pending.c ---- */
@@ -101,10 +103,23 @@ void engine_expire_requests(struct engine *engine, uint64_t now_ns);
 /* Fails all waiting and held requests with `err`. */
 void engine_fail_requests(struct engine *engine, int err);
 
+/* ---- intake.c ---- */
+
+void engine_open_intake(struct engine *engine);
+/* Returns whether the caller must wake the loop. Any thread. */
+bool engine_queue_proposal(struct engine *engine, struct node_request *request);
+/* Reports the load to the policy, and may start a pause. Call it before each pump. */
+void engine_update_intake(struct engine *engine);
+/* Ends a pause whose time is over or whose batch is full, and proposes what it deferred.
+ * Returns false if a pause continues. */
+bool engine_resume_intake(struct engine *engine);
+/* Ends a pause at once, and proposes nothing. */
+void engine_end_pause(struct engine *engine);
+
 /* ---- deferred.c ---- */
 
-/* Returns whether a proposal must wait: the store's backlog is too large, or
- * Raft would discard its configuration change. */
+/* Returns whether a proposal must wait: the intake is paused, the store's backlog is too
+ * large, or Raft would discard its configuration change. */
 bool engine_must_defer(const struct engine *engine,
                        const struct raft_message *message);
 /* Stores a copy of a proposal that Raft cannot accept now. */

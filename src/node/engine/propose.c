@@ -35,8 +35,7 @@ static void queue_request(struct engine *engine, struct node_request *request)
     request->synced_ns = 0;
     request->committed_ns = 0;
     request->applied_ns = 0;
-    /* Only the first request in the queue needs to wake the loop. */
-    if (queue_push(&engine->proposals.queue, &request->node) &&
+    if (engine_queue_proposal(engine, request) &&
         !atomic_load(&engine->proposals.batching))
         wake_up(&engine->wake);
 }
@@ -313,8 +312,11 @@ static uint64_t apply_behind(const struct engine *engine)
                                            : 0;
 }
 
-static void drain_queue(struct proposals *proposals)
+static void drain_queue(struct engine *engine)
 {
+    struct proposals *proposals = &engine->proposals;
+    uint64_t n = 0;
+
     for (struct queue_node *queued = queue_take_all(&proposals->queue);
          queued != NULL; queued = queued->next) {
         struct node_request *request =
@@ -323,7 +325,9 @@ static void drain_queue(struct proposals *proposals)
         request->next = NULL;
         *proposals->taken_tail = request;
         proposals->taken_tail = &request->next;
+        n++;
     }
+    atomic_fetch_sub(&engine->intake.queued, n);
 }
 
 static struct node_request *pop_taken(struct proposals *proposals)
@@ -342,7 +346,7 @@ void engine_take_requests(struct engine *engine)
     struct node_request **last = &first;
     uint64_t behind;
 
-    drain_queue(&engine->proposals);
+    drain_queue(engine);
     if (engine->proposals.taken == NULL)
         return;
     /* One measurement of the backlog serves the whole queue. */
@@ -492,7 +496,7 @@ static void expire_queued(struct engine *engine, uint64_t now_ns)
 
     if (!engine_has_committed(engine))
         return;
-    drain_queue(proposals);
+    drain_queue(engine);
     while (proposals->taken != NULL &&
            proposals->taken->queued_ns + engine_timeout_ns(engine) <= now_ns) {
         metric_inc(engine->metrics.failed);

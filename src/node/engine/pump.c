@@ -452,6 +452,7 @@ void engine_pump(struct engine *engine)
     CHECK(pthread_equal(pthread_self(), engine->thread)); /* invariant 7 */
     engine->pumping = true;
     before = loop_timer_part(TURN_RAFT);
+    engine_update_intake(engine);
     while (!engine->failed && !more && raft_has_update(engine->raft)) {
         loop_timer_part(TURN_RAFT);
         carry_out_update(engine, &update);

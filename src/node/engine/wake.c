@@ -44,7 +44,7 @@ void wake_again(struct wake *wake)
     write_event(wake);
 }
 
-static void take_turn(struct wake *wake)
+void wake_now(struct wake *wake)
 {
     /* Reset the state before the pass, not after it. Work that is queued from
      * here on sets PENDING again, so no wake-up is lost. */
@@ -62,7 +62,7 @@ static void on_event(uv_poll_t *poll, int status, int events)
     /* A failed read is harmless, because the pass runs in any case. */
     if (read(wake->fd, &count, sizeof(count)) < 0)
         CHECK(errno == EAGAIN || errno == EINTR);
-    take_turn(wake);
+    wake_now(wake);
 }
 
 static void before_poll(uv_prepare_t *prepare)
@@ -75,7 +75,7 @@ static void before_poll(uv_prepare_t *prepare)
         if (atomic_compare_exchange_strong(&wake->state, &state, ASLEEP) ||
             state == ASLEEP)
             return;
-        take_turn(wake);
+        wake_now(wake);
     }
     /* Regardless of the state, the poll now returns at once and a pass follows. */
     write_event(wake);

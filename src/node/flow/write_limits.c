@@ -7,6 +7,7 @@ static const struct write_limits defaults = {
     /* The window is large enough to keep the disk and the network busy during a
      * sync. */
     .window_bytes = 4 << 20,
+    .batching_clients = 24,
     .unapplied_entries = 5000,
     .unapplied_priority_entries = 10000,
     /* This limit covers the windows of four chorad members with eight shards

@@ -25,6 +25,7 @@ static void shrink_writes(void)
     static struct write_limits w;
 
     w.window_bytes = sim_between(1, 4096);
+    w.batching_clients = sim_between(2, 8);
     w.unapplied_entries = sim_between(2, 50);
     w.unapplied_priority_entries = 2 * w.unapplied_entries;
     w.deferred_bytes = w.window_bytes + sim_below(16384);
