@@ -79,6 +79,21 @@ static bool is_sound(const struct member *m)
            !clone_involves(m);
 }
 
+/* A member that has missed the commit of a removal still counts the removed voter. It then
+ * needs more votes, and the removed member refuses to run. */
+static bool may_still_be_counted(const struct member *gone)
+{
+    for (unsigned i = 0; i < SIM_SLOTS && gone->has_left; i++) {
+        const struct life *life = member_life(i);
+
+        if (member_counts(member_at(i)) &&
+            (life == NULL ||
+             raft_ids_has(&life->node->engine.conf.voters, gone->id)))
+            return true;
+    }
+    return false;
+}
+
 /* Whether a majority stays sound without `a` and `b`, which may be the same or NULL. The
  * membership does not include `outside`, which may be NULL too. */
 static bool has_sound_majority(const struct member *a, const struct member *b,
@@ -90,6 +105,7 @@ static bool has_sound_majority(const struct member *a, const struct member *b,
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         const struct member *m = member_at(i);
 
+        all += may_still_be_counted(m);
         if (!member_counts(m) || m == outside)
             continue;
         all++;

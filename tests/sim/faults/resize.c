@@ -34,6 +34,7 @@ static void finish(void)
             plan.kind == NODE_REMOVE_MEMBER ? "removed" : "added",
             plan.member->slot);
     plan.member->removed = plan.kind == NODE_REMOVE_MEMBER;
+    plan.member->has_left = plan.member->removed;
     plan.member->is_changing = false;
     plan.member = NULL;
 }

@@ -23,6 +23,7 @@ struct member {
     bool restarts_itself; /* its next life is a restart in place */
     bool removed;
     bool is_changing; /* an operator is adding or removing it (resize.h) */
+    bool has_left;    /* that operator has removed it */
     bool repaired;    /* and has not started since */
     bool
         repair_failed; /* the next life opens the node without another attempt */
