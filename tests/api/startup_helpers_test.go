@@ -101,9 +101,19 @@ func forEachWALDir(t *testing.T, test func(t *testing.T, separate bool)) {
 	}
 }
 
-// withEachWALDir is forEachWALDir with a running cluster.
+// withEachWALDir is forEachWALDir with a running cluster whose stores have the key. A rejoin
+// would not keep a store that was killed before its first flush.
 func withEachWALDir(t *testing.T, args []string, test func(*testing.T, *harness.Cluster)) {
-	forEachWALDir(t, func(t *testing.T, separate bool) { test(t, clusterWithKey(t, separate, args...)) })
+	forEachWALDir(t, func(t *testing.T, separate bool) {
+		cluster := clusterWithKey(t, separate, args...)
+		for _, s := range cluster.Members {
+			awaitCondition(t, s, "it has flushed the key", func() bool {
+				store, _ := os.ReadFile(storeFileOf(s))
+				return strings.Contains(string(store), "before")
+			})
+		}
+		test(t, cluster)
+	})
 }
 
 // copyVolume kills the member and returns a copy of its files.
