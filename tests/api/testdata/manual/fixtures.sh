@@ -63,7 +63,7 @@ start_together() {
 
 # change_member promote|remove NAME
 change_member() {
-    eventually on $operator "etcdctl member $1 \$(etcdctl member list | awk -F ', ' '\$3 == \"$2\" { print \$1 }')"
+    eventually on $operator "ETCDCTL_USER=root:\$(cat certs/root-password) etcdctl member $1 \$(etcdctl member list | awk -F ', ' '\$3 == \"$2\" { print \$1 }')"
 }
 
 # Leaves the hand-built members stopped, each with a snapshot and its WAL in /var/lib/chorad-wal.
