@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 )
@@ -87,7 +88,7 @@ func (l cloudLoad) measure(ctx context.Context, b *bench, s *server, name string
 		if !l.compacts {
 			return sleepUntil(ctx, began.Add(b.steadyFor))
 		}
-		return errors.Join(compactToNow(ctx, conns[0]), sleepUntil(ctx, began.Add(cloudCompactionMin)))
+		return errors.Join(compactAll(ctx, b, s, conns[0]), sleepUntil(ctx, began.Add(cloudCompactionMin)))
 	})
 	if err != nil {
 		return err
@@ -96,22 +97,7 @@ func (l cloudLoad) measure(ctx context.Context, b *bench, s *server, name string
 	all := parts[name]
 	all.writes = diskCounts{(after.syncs - before.syncs) / all.took, (after.bytes - before.bytes) / all.took}
 	parts[name] = all
-	for row, part := range parts {
-		out[row] = part
-	}
-	return err
-}
-
-// compactToNow returns when the member has removed all old revisions.
-func compactToNow(ctx context.Context, c *conn) error {
-	reply, err := c.unary(ctx, pathRange, rangeRequest([]byte("none"), false))
-	if err != nil {
-		return err
-	}
-	revision, err := headerRevision(reply)
-	if err == nil {
-		_, err = c.unary(ctx, pathCompact, appendNumber(appendNumber(nil, 1, revision), 2, 1))
-	}
+	maps.Copy(out, parts)
 	return err
 }
 
