@@ -16,7 +16,8 @@ struct app {
     struct signals signals;
     struct app_turns turns;
     uv_timer_t watch_tick;
-    uv_timer_t leader_tick;
+    uv_prepare_t availability_check;
+    uint64_t availability_due_ms; /* loop time of the next check */
     uv_work_t stopping_shards;
     struct auth_tokens *auth_tokens;
     unsigned bcrypt_cost;

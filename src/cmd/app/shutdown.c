@@ -68,7 +68,7 @@ static void stop_serving(struct node_transfer *transfer)
 
     listeners_close(app->listeners, on_listeners_closed, app);
     close_handle((uv_handle_t *)&app->watch_tick);
-    close_handle((uv_handle_t *)&app->leader_tick);
+    close_handle((uv_handle_t *)&app->availability_check);
     certificates_unwatch(app->client_tls);
     certificates_unwatch(app->peer_tls);
     host_tasks_stop(app->managed);

@@ -23,35 +23,53 @@ static void on_watch_tick(uv_timer_t *timer)
     services_tick(app->services);
 }
 
-static void on_leader_tick(uv_timer_t *timer)
+/* Needs no timer of its own: the Raft tick wakes the loop at least five times per
+ * election timeout. */
+static void check_availability_if_due(uv_prepare_t *handle)
 {
-    struct app *app = timer->data;
+    struct app *app = handle->data;
+    uint64_t every_ms =
+        app->config->election_timeout_ms / SERVICES_CHECKS_PER_ELECTION;
+    uint64_t now_ms = uv_now(&app->loop);
 
+    if (now_ms < app->availability_due_ms)
+        return;
+    app->availability_due_ms += every_ms;
+    /* Checks that were missed while the process was paused are not made up for. */
+    if (app->availability_due_ms <= now_ms)
+        app->availability_due_ms = now_ms + every_ms;
     services_check_availability(app->services, app->clients.rpc);
 }
 
-static void start_timer(struct app *app, uv_timer_t *timer, uv_timer_cb tick,
-                        uint64_t every_ms)
+static void start_availability_checks(struct app *app)
 {
-    CHECK(uv_timer_init(&app->loop, timer) == 0);
-    timer->data = app;
-    CHECK(uv_timer_start(timer, tick, every_ms, every_ms) == 0);
+    CHECK(uv_prepare_init(&app->loop, &app->availability_check) == 0);
+    app->availability_check.data = app;
+    CHECK(uv_prepare_start(&app->availability_check,
+                           check_availability_if_due) == 0);
 }
 
-void app_start_timers(struct app *app)
+static void start_watch_tick(struct app *app)
 {
     uint64_t every_ms =
         (uint64_t)app->config->watch_progress_notify_interval_ns / NS_PER_MS /
         10;
 
+    if (every_ms < 10)
+        every_ms = 10;
+    CHECK(uv_timer_init(&app->loop, &app->watch_tick) == 0);
+    app->watch_tick.data = app;
+    CHECK(uv_timer_start(&app->watch_tick, on_watch_tick, every_ms, every_ms) ==
+          0);
+}
+
+void app_start_timers(struct app *app)
+{
     signals_listen(&app->signals, &app->loop, app_on_stop_signal, app);
     if (app->client_tls != NULL || app->peer_tls != NULL)
         app->signals.reload = on_reload;
     certificates_watch(app->client_tls, &app->loop);
     certificates_watch(app->peer_tls, &app->loop);
-    start_timer(app, &app->watch_tick, on_watch_tick,
-                every_ms < 10 ? 10 : every_ms);
-    start_timer(app, &app->leader_tick, on_leader_tick,
-                app->config->election_timeout_ms /
-                    SERVICES_CHECKS_PER_ELECTION);
+    start_watch_tick(app);
+    start_availability_checks(app);
 }
