@@ -33,6 +33,8 @@ static uint64_t cutoff_ms; /* the latest that any pruning can have used */
 static char *violation;    /* the first one */
 static uint64_t deposed_marker_ns;
 static struct buf late_bases; /* of struct backup_object */
+static struct backup_object
+    late_manifest; /* its base; see note_late_manifest */
 
 bool claims_ok(const struct life *life, struct backup_status *status)
 {
@@ -79,12 +81,26 @@ static bool add_to_catalogs(void *actual, const struct objstore_entry *entry)
     return true;
 }
 
+/* With the simulation's retention of seconds, a former leader's manifest can arrive after
+ * its chain has expired. If the successor is deleting that chain's segments, they appear to
+ * be missing until the next pruning. */
+static void note_late_manifest(const struct backup_history *before)
+{
+    const struct backup_history *h = backup_catalog_find(&unharmed, before->id);
+
+    if (h != NULL && h->chain_count > 0 && before->chain_count > 0 &&
+        h->chains[0].base.first < before->chains[0].base.first &&
+        claims_expired(h->id, h->chains[0].base.first))
+        late_manifest = h->chains[0].base;
+}
+
 static void list_location(struct backup_catalog *actual)
 {
     struct objstore *store = backup_store_open();
+    struct backup_catalog before = unharmed;
     struct errmsg msg;
 
-    backup_catalog_close(&unharmed);
+    unharmed = (struct backup_catalog){0};
     SIM_RULE(objstore_list(store, "", "", add_to_catalogs, actual, &msg) == 0,
              "cannot list the backup location: %s", msg.text);
     objstore_close(store);
@@ -93,6 +109,9 @@ static void list_location(struct backup_catalog *actual)
     backup_catalog_finish(&unharmed);
     if (backup_config.retention_ns > 0)
         cutoff_ms = timeline_latest_ms() - backup_config.retention_ns / SIM_MS;
+    for (size_t i = 0; i < before.history_count; i++)
+        note_late_manifest(&before.histories[i]);
+    backup_catalog_close(&before);
 }
 
 /* Builds a catalogue of the listed objects, and of those that were lost since that time. */
@@ -254,6 +273,8 @@ static void check_no_false_damage(const struct backup_catalog *actual)
         for (size_t r = 0; r < h->range_count && violation == NULL; r++)
             if (h->ranges[r].gap == BACKUP_GAP_MISSING &&
                 !is_late_marker(&h->ranges[r].after_gap) &&
+                (late_manifest.history != h->id ||
+                 late_manifest.first != h->ranges[r].from.index) &&
                 backup_describe_gap(&h->ranges[r], &msg) < 0)
                 violation = mem_printf("nothing was lost, but %s", msg.text);
     }
