@@ -90,11 +90,17 @@ static bool table_exit_is_right(const struct life *life)
            !startup_is(&d->facts, REPAIR_POSSIBLE);
 }
 
-bool exits_blame_first_history(const struct member *m)
+bool exits_first_histories_differ(void)
+{
+    return first_histories_differ;
+}
+
+bool exits_blame_history(const struct member *m)
 {
     const struct decision *d = &decisions[m->slot];
 
-    return first_histories_differ && (m->life == NULL || m->life == d->life) &&
+    return (m->life == NULL || m->life == d->life) &&
+           !startup_is(&d->facts, INSTRUCTION_RECOVER) &&
            startup_is(&d->facts, PEERS_OTHER_HISTORY) &&
            startup_is(&d->facts, QUORUM_YES) &&
            (d->row->action == ACTION_EXIT || d->row->action == ACTION_WAIT);

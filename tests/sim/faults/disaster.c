@@ -2,6 +2,7 @@
 #include "disaster.h"
 
 #include "backup/backup.h"
+#include "checks/exits.h"
 #include "checks/ledger.h"
 #include "checks/rules.h"
 #include "chorad/data_dir.h"
@@ -14,6 +15,8 @@
 #include "system/member.h"
 #include "system/net.h"
 #include "volume.h"
+
+#include <stdio.h>
 
 enum remedy { REMEDY_RECOVER, REMEDY_FORCE, REMEDY_SNAPSHOT, REMEDY_BACKUP };
 
@@ -29,6 +32,7 @@ struct disaster {
     /* The old members were serving when the survivor started, and still run. */
     bool must_yield;
     bool plan_was_deleted;
+    bool survivor_was_emptied;
     bool old_members_returned;
     bool old_members_were_stopped;
 };
@@ -198,6 +202,17 @@ static void resolve_refused_plan(struct disaster *d)
             hold_down(member_at(i));
 }
 
+/* An interrupted recovery may already have saved its new history id. Without the plan, the
+ * survivor then keeps its data and asks the operator to move it away. */
+static void resolve_other_history(struct disaster *d)
+{
+    if (!d->plan_was_deleted || d->survivor_was_emptied ||
+        !exits_blame_history(d->survivor))
+        return;
+    d->survivor_was_emptied = true;
+    start_emptied(d->survivor);
+}
+
 static void rebuild_from_survivor(struct disaster *d)
 {
     unsigned acknowledged = ledger_acknowledged();
@@ -216,6 +231,7 @@ static void rebuild_from_survivor(struct disaster *d)
         SIM_RULE(sim.now_ns < end_ns, "%s", survivor_is_not_serving(d));
         pass(100, 100);
         resolve_refused_plan(d);
+        resolve_other_history(d);
     }
     SIM_RULE(d->remedy != REMEDY_RECOVER || d->plan_was_deleted ||
                  d->survivor->life->node->members.identity.history !=
@@ -316,6 +332,10 @@ static void rebuild_from_backup(struct disaster *d)
     share_lose_power();
     backup_keep_settings();
     unchecked_slots = (1U << d->size) - 1;
+    /* If both first histories have a backup, the command asks for --history. */
+    if (exits_first_histories_differ())
+        (void)snprintf(backup_point.history, sizeof(backup_point.history),
+                       "%016" PRIx64, d->old_history);
     restore_all(d, &backup_point);
     SIM_RULE(backup_point.index >= promised,
              "the backup was ok up to index %" PRIu64

@@ -239,7 +239,7 @@ static bool has_abandoned_history(const struct member *m)
     return over && m->harmed && !rules_have_ended() && leader != NULL &&
            *history != 0 &&
            *history != leader->node->members.identity.history &&
-           exits_blame_first_history(m);
+           exits_first_histories_differ() && exits_blame_history(m);
 }
 
 static void resolve_dead_end(struct member *m, enum dead_end kind)

@@ -20,7 +20,7 @@ int64_t command_save_snapshot(struct life *life);
 struct restored_point {
     uint64_t revision;
     uint64_t new_revision;
-    /* The flags that repeat the restore. */
+    /* The flags that repeat the restore. The caller may preset `history`. */
     char history[17];
     uint64_t index;
     char bump[21];
