@@ -222,6 +222,7 @@ void member_start(struct member *m)
     m->peers->limits.idle_ms = 10 * TEST_WAIT_MS;
     m->peers->limits.head_ms = 10 * TEST_WAIT_MS;
     m->peers->limits.dial_ms = 10 * TEST_WAIT_MS;
+    m->peers->limits.attempt_ms = 10 * TEST_WAIT_MS;
     if (m->peers->net.tls != NULL)
         m->peers->net.tls->handshake_ms = 10 * TEST_WAIT_MS;
     member_listen(m, true);
