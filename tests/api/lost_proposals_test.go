@@ -49,7 +49,7 @@ func TestLostProposalsDoNotBlockWrites(t *testing.T) {
 	// A request then times out after 15 s.
 	cluster := harness.NewCluster(t, harness.Options{Args: []string{"--election-timeout=5000"}}, three...)
 	member, hidden := cluster.Members[2], harness.FreeAddress(t)
-	listener, err := net.Listen("tcp", strings.TrimPrefix(member.PeerURL, "http://"))
+	listener, err := harness.Listen(strings.TrimPrefix(member.PeerURL, "http://"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -66,7 +66,7 @@ func (p *peerProxy) forward(client net.Conn) {
 
 func (p *peerProxy) start(t *testing.T) {
 	t.Helper()
-	listener, err := net.Listen("tcp", p.front)
+	listener, err := harness.Listen(p.front)
 	if err != nil {
 		t.Fatal(err)
 	}

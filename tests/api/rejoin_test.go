@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -580,7 +579,7 @@ func TestRejoinLearnerWaitsAndShowsInConsole(t *testing.T) {
 	}
 	putOnce(t, lost, "before")
 	emptyMembers(t, lost)
-	listener, err := net.Listen("tcp", strings.TrimPrefix(lost.PeerURL, "http://"))
+	listener, err := harness.Listen(strings.TrimPrefix(lost.PeerURL, "http://"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -47,7 +47,7 @@ func throttlePeerPort(t *testing.T, s *harness.Server) *atomic.Bool {
 	scheme, front, _ := strings.Cut(s.PeerURL, "://")
 	back := fmt.Sprint("127.0.0.1:", harness.FreePorts(t, 1)[0])
 	s.AddArgs("--listen-peer-urls", scheme+"://"+back)
-	listener, err := net.Listen("tcp", front)
+	listener, err := harness.Listen(front)
 	mustCall(t)(listener, err)
 	throttled := new(atomic.Bool)
 	t.Cleanup(func() { throttled.Store(false); listener.Close() })

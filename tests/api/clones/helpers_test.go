@@ -101,7 +101,7 @@ func proxyWithoutHairpin(t *testing.T, s *harness.Server) {
 	own := fmt.Appendf(nil, "X-Server-From: %x\r\n", status(s).Header.ID)
 	s.Kill()
 	s.AddArgs("--listen-peer-urls", "http://"+backend)
-	listener, err := net.Listen("tcp", strings.TrimPrefix(s.PeerURL, "http://"))
+	listener, err := harness.Listen(strings.TrimPrefix(s.PeerURL, "http://"))
 	harness.Must(t, err)
 	t.Cleanup(func() { listener.Close() })
 	go func() {

@@ -53,7 +53,7 @@ func (g *gate) restrict(target string) {
 // forward starts a proxy to the target, and returns its endpoint. The host must be in the
 // target's certificate.
 func (g *gate) forward(host, target string) string {
-	listener, err := net.Listen("tcp", fmt.Sprintf("%s:%d", host, harness.FreePorts(g.t, 1)[0]))
+	listener, err := harness.Listen(fmt.Sprintf("%s:%d", host, harness.FreePorts(g.t, 1)[0]))
 	harness.Must(g.t, err)
 	g.t.Cleanup(func() { _ = listener.Close() })
 	go func() {

@@ -3,7 +3,6 @@ package harness
 import (
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -29,10 +28,7 @@ func reservePort(port int) bool {
 		return false
 	}
 	ports.given[port] = true
-	// A child that is forked meanwhile would hold the listener until it executes its program.
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+	listener, err := Listen(fmt.Sprintf("127.0.0.1:%d", port))
 	return err == nil && listener.Close() == nil
 }
 

@@ -33,7 +33,7 @@ func proxyLinks(t *testing.T, cluster *harness.Cluster) *links {
 	for _, member := range cluster.Members {
 		address := freeAddress(t)
 		member.AddArgs("--listen-peer-urls", "http://"+address)
-		listener, err := net.Listen("tcp", strings.TrimPrefix(member.PeerURL, "http://"))
+		listener, err := harness.Listen(strings.TrimPrefix(member.PeerURL, "http://"))
 		harness.Must(t, err)
 		t.Cleanup(func() { listener.Close() })
 		go func() {
