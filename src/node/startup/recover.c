@@ -107,17 +107,22 @@ int boot_refuse_recovery(const struct boot *boot, const char *reason,
     struct data_path path = pending_path(startup);
     struct recovery_plan *plan;
     bool is_read = read_plan(path.text, &plan, msg) == 0;
+    bool has_begun = startup_is(&boot->facts, WAL_SOUND) &&
+                     plan_has_begun(is_read ? plan : NULL, &boot->log);
+    const char *warning =
+        has_begun ? ". An interrupted attempt may have changed this member's "
+                    "data; without the plan, it must rejoin or be replaced"
+                  : "";
     int err = 0;
 
-    if (startup_is(&boot->facts, WAL_SOUND) &&
-        plan_has_begun(is_read ? plan : NULL, &boot->log))
+    if (has_begun)
         err = members_mark_wal_lost(startup->wal_dir,
                                     boot->log.metadata.node_id, msg);
     free(plan);
     return err < 0 ? err
                    : err_set(msg, ERR_INVALID,
-                             "cannot carry out the recovery in %s: %s",
-                             path.text, reason);
+                             "cannot carry out the recovery in %s: %s%s",
+                             path.text, reason, warning);
 }
 
 int startup_recover(struct startup *startup, struct wal_contents *log,
