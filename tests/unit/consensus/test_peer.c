@@ -437,6 +437,8 @@ static void moved_members_are_found(void **state)
     const char *wrong_first[] = {"http://127.0.0.1:1", "https://nowhere:1",
                                  b->url, NULL};
 
+    /* This limit also ends the lookup of "nowhere" if DNS does not respond. */
+    a->peers->limits.attempt_ms = 500;
     peers_remove(a->peers, 2);
     peers_add(a->peers, 2, wrong_first);
     bed_until(bed, streams_up(a));
