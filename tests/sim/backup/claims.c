@@ -82,8 +82,8 @@ static bool add_to_catalogs(void *actual, const struct objstore_entry *entry)
 }
 
 /* With the simulation's retention of seconds, a former leader's manifest can arrive after
- * its chain has expired. If the successor is deleting that chain's segments, they appear to
- * be missing until the next pruning. */
+ * its chain has expired. If a pruning is deleting that chain's segments, they appear to be
+ * missing until the next one. */
 static void note_late_manifest(const struct backup_history *before)
 {
     const struct backup_history *h = backup_catalog_find(&unharmed, before->id);
@@ -262,6 +262,14 @@ static bool is_late_marker(const struct backup_object *object)
     return false;
 }
 
+static bool is_pruned_behind_late_manifest(uint64_t history,
+                                           const struct backup_range *range)
+{
+    return late_manifest.history == history &&
+           late_manifest.first == range->from.index &&
+           claims_expired(history, range->to.index);
+}
+
 /* Neither retention nor a change of the leader may look like a loss. */
 static void check_no_false_damage(const struct backup_catalog *actual)
 {
@@ -273,8 +281,7 @@ static void check_no_false_damage(const struct backup_catalog *actual)
         for (size_t r = 0; r < h->range_count && violation == NULL; r++)
             if (h->ranges[r].gap == BACKUP_GAP_MISSING &&
                 !is_late_marker(&h->ranges[r].after_gap) &&
-                (late_manifest.history != h->id ||
-                 late_manifest.first != h->ranges[r].from.index) &&
+                !is_pruned_behind_late_manifest(h->id, &h->ranges[r]) &&
                 backup_describe_gap(&h->ranges[r], &msg) < 0)
                 violation = mem_printf("nothing was lost, but %s", msg.text);
     }

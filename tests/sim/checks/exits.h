@@ -18,7 +18,7 @@ void exits_check_removed(const struct life *life);
 bool exits_blame_disk(const struct life *life, const char *why);
 
 /* Returns whether the member has exited, or waits, because its history id is not the
- * cluster's. */
+ * cluster's. The refusal of a recovery plan does not count. */
 bool exits_blame_history(const struct member *m);
 /* Returns whether two leaders of this run have chosen different first history ids. */
 bool exits_first_histories_differ(void);

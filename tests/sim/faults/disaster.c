@@ -6,7 +6,9 @@
 #include "checks/ledger.h"
 #include "checks/rules.h"
 #include "chorad/data_dir.h"
+#include "harm.h"
 #include "node/internal.h"
+#include "node/startup/internal.h"
 #include "part.h"
 #include "plants/plant.h"
 #include "run.h"
@@ -15,8 +17,6 @@
 #include "system/member.h"
 #include "system/net.h"
 #include "volume.h"
-
-#include <stdio.h>
 
 enum remedy { REMEDY_RECOVER, REMEDY_FORCE, REMEDY_SNAPSHOT, REMEDY_BACKUP };
 
@@ -32,7 +32,6 @@ struct disaster {
     /* The old members were serving when the survivor started, and still run. */
     bool must_yield;
     bool plan_was_deleted;
-    bool survivor_was_emptied;
     bool old_members_returned;
     bool old_members_were_stopped;
 };
@@ -202,14 +201,26 @@ static void resolve_refused_plan(struct disaster *d)
             hold_down(member_at(i));
 }
 
+/* Whether the survivor's data may have the history id of a recovery. */
+static bool has_recovery_history;
+
+SIM_WRAP(int, startup_end_forcing, struct startup *startup,
+         const struct wal_contents *log, enum startup_action action,
+         struct errmsg *msg)
+{
+    has_recovery_history |= action == ACTION_RECOVER;
+    return __real_startup_end_forcing(startup, log, action, msg);
+}
+
 /* An interrupted recovery may already have saved its new history id. Without the plan, the
  * survivor then keeps its data and asks the operator to move it away. */
-static void resolve_other_history(struct disaster *d)
+static void resolve_other_history(const struct disaster *d)
 {
-    if (!d->plan_was_deleted || d->survivor_was_emptied ||
+    if (!d->plan_was_deleted || !has_recovery_history ||
         !exits_blame_history(d->survivor))
         return;
-    d->survivor_was_emptied = true;
+    has_recovery_history = false;
+    harm_note_dead_end(d->survivor, DEAD_END_CANCELED_RECOVERY);
     start_emptied(d->survivor);
 }
 
@@ -332,10 +343,8 @@ static void rebuild_from_backup(struct disaster *d)
     share_lose_power();
     backup_keep_settings();
     unchecked_slots = (1U << d->size) - 1;
-    /* If both first histories have a backup, the command asks for --history. */
     if (exits_first_histories_differ())
-        (void)snprintf(backup_point.history, sizeof(backup_point.history),
-                       "%016" PRIx64, d->old_history);
+        backup_point.history_if_asked = d->old_history;
     restore_all(d, &backup_point);
     SIM_RULE(backup_point.index >= promised,
              "the backup was ok up to index %" PRIu64

@@ -242,10 +242,15 @@ static bool has_abandoned_history(const struct member *m)
            exits_first_histories_differ() && exits_blame_history(m);
 }
 
-static void resolve_dead_end(struct member *m, enum dead_end kind)
+void harm_note_dead_end(const struct member *m, enum dead_end kind)
 {
     sim_say("%u cannot rejoin: %s", m->slot, harm_dead_end_text(kind));
     dead_ends |= 1U << kind;
+}
+
+static void resolve_dead_end(struct member *m, enum dead_end kind)
+{
+    harm_note_dead_end(m, kind);
     if (m->life != NULL) {
         member_crash(m, false);
         member_restart_after(m, SIM_S);
@@ -265,6 +270,8 @@ const char *harm_dead_end_text(enum dead_end kind)
             "a damaged member has an abandoned first history id",
         [DEAD_END_UNPUBLISHED] =
             "a voter that has never published is listed at the member's URL",
+        [DEAD_END_CANCELED_RECOVERY] =
+            "a recovery is canceled after it has saved its history id",
     };
 
     return texts[kind];

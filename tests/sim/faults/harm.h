@@ -24,6 +24,7 @@ enum harm_kind {
 enum dead_end {
     DEAD_END_FIRST_HISTORY,
     DEAD_END_UNPUBLISHED,
+    DEAD_END_CANCELED_RECOVERY,
     DEAD_ENDS,
 };
 
@@ -40,6 +41,7 @@ void harm_mark(struct member *m, const char *how);
 void harm_strike(void);
 /* A rejoin has moved this member's data to lost/. The operator may move it back. */
 void harm_data_was_moved_aside(unsigned slot);
+void harm_note_dead_end(const struct member *m, enum dead_end kind);
 /* Returns those that this run has met, one bit for each kind. */
 unsigned harm_dead_ends(void);
 const char *harm_dead_end_text(enum dead_end kind);

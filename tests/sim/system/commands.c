@@ -13,6 +13,7 @@
 #include "node/internal.h"
 #include "run.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define OPERATOR_SLOT (SIM_SLOTS - 1)
@@ -254,6 +255,14 @@ bool command_restore(const struct member *m, struct restored_point *point,
     else
         use_snapshot(&restore);
     output = run_command(&restore, m->slot);
+    if (point != NULL && point->history_if_asked != 0 &&
+        strstr(output, "has several histories") != NULL) {
+        (void)snprintf(point->history, sizeof(point->history), "%016" PRIx64,
+                       point->history_if_asked);
+        use_backup(&restore, point);
+        buf_close(&restore.output);
+        output = run_command(&restore, m->slot);
+    }
     if (point != NULL && point->index == 0 && restore.exit_code == 0)
         read_point(output, point);
     buf_close(&cluster);

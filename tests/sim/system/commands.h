@@ -20,7 +20,9 @@ int64_t command_save_snapshot(struct life *life);
 struct restored_point {
     uint64_t revision;
     uint64_t new_revision;
-    /* The flags that repeat the restore. The caller may preset `history`. */
+    /* Set by the caller: the reply if the command asks for --history, or 0. */
+    uint64_t history_if_asked;
+    /* The flags that repeat the restore. */
     char history[17];
     uint64_t index;
     char bump[21];
