@@ -109,10 +109,12 @@ int boot_refuse_recovery(const struct boot *boot, const char *reason,
     bool is_read = read_plan(path.text, &plan, msg) == 0;
     bool has_begun = startup_is(&boot->facts, WAL_SOUND) &&
                      plan_has_begun(is_read ? plan : NULL, &boot->log);
+    /* An attempt, or an earlier refusal, may have marked the WAL as lost. */
     const char *warning =
-        has_begun ? ". An interrupted attempt may have changed this member's "
-                    "data; without the plan, it must rejoin or be replaced"
-                  : "";
+        has_begun || startup_is(&boot->facts, WAL_BEHIND)
+            ? ". An interrupted attempt may have changed this member's "
+              "data; without the plan, it must rejoin or be replaced"
+            : "";
     int err = 0;
 
     if (has_begun)
