@@ -128,14 +128,9 @@ func requireNoSecrets(t *testing.T, token string, hosts ...*harness.ManagedHost)
 func fakeJoinPort(at, from *harness.ManagedHost, pair string, ca []byte) func() string {
 	cert, err := tls.LoadX509KeyPair(from.File(pair+".pem"), from.File(pair+".key"))
 	requireNoError(at.T, err)
-	// A process that another test is starting can hold the last listener for a moment.
-	var listener net.Listener
-	if !harness.Eventually(harness.Patience(), func() bool {
-		listener, err = tls.Listen("tcp", at.Port(3), &tls.Config{Certificates: []tls.Certificate{cert}})
-		return err == nil
-	}) {
-		at.T.Fatal(err)
-	}
+	port, err := harness.Listen(at.Port(3))
+	requireNoError(at.T, err)
+	listener := tls.NewListener(port, &tls.Config{Certificates: []tls.Certificate{cert}})
 	var requests strings.Builder
 	var served sync.WaitGroup
 	served.Go(func() {
