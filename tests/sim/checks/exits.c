@@ -5,6 +5,7 @@
 #include "backup/backup.h"
 #include "faults/resize.h"
 #include "node/internal.h"
+#include "node/startup/internal.h"
 #include "rules.h"
 
 #include <string.h>
@@ -18,6 +19,7 @@ static struct decision {
 
 static bool has_second_founding; /* or a second join under one member id */
 static bool first_histories_differ;
+static bool recovery_has_begun;
 
 /* ---- what has happened -------------------------------------------------- */
 
@@ -39,6 +41,15 @@ SIM_WRAP(bool, members_choose_first_history, struct members *members)
         first = members->identity.history;
     first_histories_differ |= first != members->identity.history;
     return true;
+}
+
+SIM_WRAP(int, startup_force_alone, struct startup *startup,
+         struct wal_contents *log, uint64_t applied, struct errmsg *msg)
+{
+    int err = __real_startup_force_alone(startup, log, applied, msg);
+
+    recovery_has_begun |= err == 0 && !startup->config->force_new_cluster;
+    return err;
 }
 
 SIM_WRAP(bool, damage_report, struct damage *damage, bool failed)
@@ -157,6 +168,18 @@ void exits_check_startup(const struct life *life, const char *why)
             (has_decided(life, ACTION_EXIT) && table_exit_is_right(life)) ||
             member_at(life->slot)->removed || rules_have_ended(),
         "%u doesn't start: %s", life->slot, why);
+}
+
+SIM_WRAP(int, boot_refuse_recovery, const struct boot *boot, const char *reason,
+         struct errmsg *msg)
+{
+    int err = __real_boot_refuse_recovery(boot, reason, msg);
+
+    SIM_RULE(!recovery_has_begun || err != ERR_INVALID ||
+                 mentions(msg->text, "interrupted attempt"),
+             "a refusal does not mention the interrupted recovery: %s",
+             msg->text);
+    return err;
 }
 
 void exits_check_removed(const struct life *life)

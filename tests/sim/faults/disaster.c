@@ -18,8 +18,6 @@
 #include "system/net.h"
 #include "volume.h"
 
-#include <string.h>
-
 enum remedy { REMEDY_RECOVER, REMEDY_FORCE, REMEDY_SNAPSHOT, REMEDY_BACKUP };
 
 struct disaster {
@@ -201,29 +199,6 @@ static void resolve_refused_plan(struct disaster *d)
     for (unsigned i = 0; i < d->size; i++)
         if (member_at(i) != d->survivor)
             hold_down(member_at(i));
-}
-
-static bool has_forced_alone;
-
-SIM_WRAP(int, startup_force_alone, struct startup *startup,
-         struct wal_contents *log, uint64_t applied, struct errmsg *msg)
-{
-    int err = __real_startup_force_alone(startup, log, applied, msg);
-
-    has_forced_alone |= err == 0 && !startup->config->force_new_cluster;
-    return err;
-}
-
-SIM_WRAP(int, boot_refuse_recovery, const struct boot *boot, const char *reason,
-         struct errmsg *msg)
-{
-    int err = __real_boot_refuse_recovery(boot, reason, msg);
-
-    SIM_RULE(!has_forced_alone || err != ERR_INVALID ||
-                 strstr(msg->text, "interrupted attempt") != NULL,
-             "a refusal does not mention the interrupted recovery: %s",
-             msg->text);
-    return err;
 }
 
 /* Whether the survivor's data may have the history id of a recovery. */
