@@ -191,7 +191,11 @@ func TestOverloadDropsAndReleases(t *testing.T) {
 	// Large puts keep the window full. Two proposals per second pass it anyway, which
 	// is as fast as large ones arrive on a busy machine. So small puts form the queue.
 	conns := []*grpc.ClientConn{overloadDial(t, lead)}
-	small := []*grpc.ClientConn{overloadDial(t, lead)}
+	// Each of at most eight shards has its own window, and only one of them is full.
+	var small []*grpc.ClientConn
+	for range 16 {
+		small = append(small, overloadDial(t, lead))
+	}
 	var client sync.WaitGroup
 	client.Go(func() {
 		for ctx.Err() == nil {
@@ -201,7 +205,7 @@ func TestOverloadDropsAndReleases(t *testing.T) {
 	})
 	overloadAwait(t, lead, "chorad_overload_queued_proposals", func(v float64) bool {
 		if v < 50 {
-			overloadPuts(ctx, small, 50, 1)
+			overloadPuts(ctx, small, 4, 1)
 		}
 		return v >= 50
 	})
