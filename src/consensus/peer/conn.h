@@ -75,6 +75,8 @@ struct dial;
 
 /* The reason passed to dial_cb if every address refused the connection. */
 #define CONN_REFUSED "connect: connection refused"
+/* The reason if the connection was reset as soon as the peer's kernel had accepted it. */
+#define CONN_RESET "connect: connection reset by peer"
 
 /* Receives a connection, which the callee owns, or NULL and a reason. */
 typedef void (*dial_cb)(void *arg, struct conn *conn, const char *why);

@@ -12,8 +12,8 @@
  *
  *   four streams opened --all closed--> probing --every URL refuses--> report
  *            ^                           |   ^
- *            '----- a stream reopens ----'   '-- connected: retry, up to
- *                                                TRIES_MAX probes
+ *            '----- a stream reopens ----'   '-- connected or reset: retry,
+ *                                                up to TRIES_MAX probes
  */
 #include "internal.h"
 
@@ -21,10 +21,11 @@
 #include "chorad/base/queue.h"
 #include <string.h>
 
-/* An exiting process may close its port slightly later than its connections, so
- * a probe that connects is repeated. */
-#define TRIES_MAX 10
-#define AGAIN_MS 5
+/* An exiting process may close its port later than its connections: much later
+ * on a busy host. A probe then connects, or is reset if the port closes at that
+ * moment. It is repeated with a delay that doubles, for 1.3 s in all. */
+#define TRIES_MAX 9
+#define FIRST_DELAY_MS UINT64_C(5)
 
 enum { ALL_STREAMS = 0xf };
 
@@ -45,11 +46,13 @@ static void on_port_asked(void *arg, struct conn *conn, const char *why)
     struct peers *peers = peer->peers;
 
     death->dial = NULL;
-    if (conn != NULL) {
+    if (conn != NULL)
         conn_close(conn, NULL, NULL);
+    if (conn != NULL || strcmp(why, CONN_RESET) == 0) {
         death->url = 0;
         if (++death->tries < TRIES_MAX)
-            net_timer_set(&peers->net, &death->again, AGAIN_MS);
+            net_timer_set(&peers->net, &death->again,
+                          FIRST_DELAY_MS << (death->tries - 1));
         return;
     }
     if (strcmp(why, CONN_REFUSED) != 0)

@@ -2,6 +2,7 @@
 #include "peer_fixture.h"
 #include "stopped_clock.h"
 #include "testing.h"
+#include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -10,8 +11,10 @@
 /* After the standard ones it needs. */
 #include <cmocka.h>
 
-/* Longer than it takes to ask the port as often as it is asked. */
+/* Long enough for several probes. */
 #define A_WHILE_MS 150
+/* Long enough for all probes of a port that stays open. */
+#define ALL_PROBES_MS 1500
 
 static bool streams_up(const struct member *m)
 {
@@ -62,14 +65,48 @@ static void ports_may_close_later(void **state)
 
     /* The kernel takes connections as long as the port is open. */
     member_listen(b, false);
-    /* The port closes between two probes: a probe that is reset proves no exit. */
     stop_clock();
     peers_remove(b->peers, 1);
     test_wait_until(
         (uv_run(&bed->loop, UV_RUN_NOWAIT), a->peers->list->death.tries > 0));
+    /* On a busy host, an exiting process can wait that long for a CPU. */
+    for (int ms = 0; ms < 300; ms += 5) {
+        advance_clock(5);
+        (void)uv_run(&bed->loop, UV_RUN_NOWAIT);
+    }
     resume_clock();
     assert_int_equal(a->died[2], 0);
     member_close_port(b);
+    bed_until(bed, a->died[2] > 0);
+}
+
+/* Runs between the probe's connect and the poll that delivers its result. */
+static void close_port_during_probe(uv_prepare_t *prepare)
+{
+    struct member *m = prepare->data;
+    struct pollfd port = {.fd = m->listen_fd, .events = POLLIN};
+
+    if (poll(&port, 1, 0) == 1)
+        member_close_port(m);
+}
+
+static void a_reset_probe_is_repeated(void **state)
+{
+    static uv_prepare_t prepare;
+    struct bed *bed = *state;
+    struct member *a = bed_member(bed, 1);
+    struct member *b = bed_member(bed, 2);
+
+    member_listen(b, false);
+    assert_int_equal(uv_prepare_init(&bed->loop, &prepare), 0);
+    prepare.data = b;
+    assert_int_equal(uv_prepare_start(&prepare, close_port_during_probe), 0);
+    /* No stream is dialed again while the clock stands still. */
+    stop_clock();
+    peers_remove(b->peers, 1);
+    test_wait_until((uv_run(&bed->loop, UV_RUN_NOWAIT), b->listen_fd < 0));
+    uv_close((uv_handle_t *)&prepare, NULL);
+    resume_clock();
     bed_until(bed, a->died[2] > 0);
 }
 
@@ -80,7 +117,7 @@ static void open_ports_say_that_it_lives(void **state)
     struct member *b = bed_member(bed, 2);
 
     member_stop(b);
-    bed_run(bed, A_WHILE_MS);
+    bed_run(bed, ALL_PROBES_MS);
     assert_int_equal(a->died[2], 0);
 }
 
@@ -123,7 +160,7 @@ static void each_url_has_to_refuse(void **state)
     peers_add(a->peers, 2, urls);
     member_close_port(b);
     member_stop(b);
-    bed_run(bed, A_WHILE_MS);
+    bed_run(bed, ALL_PROBES_MS);
     assert_int_equal(a->died[2], 0);
 }
 
@@ -149,6 +186,7 @@ int main(void)
 #define WITH_TWO(f) cmocka_unit_test_setup_teardown(f, open_two, close_bed)
         WITH_TWO(ends_are_told_once),
         WITH_TWO(ports_may_close_later),
+        WITH_TWO(a_reset_probe_is_repeated),
         WITH_TWO(open_ports_say_that_it_lives),
         WITH_TWO(one_channel_says_nothing),
         WITH_TWO(closed_ports_say_nothing),
