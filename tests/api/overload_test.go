@@ -92,6 +92,15 @@ func overloadDial(t *testing.T, s *harness.Server) *grpc.ClientConn {
 	return conn
 }
 
+func overloadDialMany(t *testing.T, s *harness.Server, n int) []*grpc.ClientConn {
+	t.Helper()
+	conns := make([]*grpc.ClientConn, n)
+	for i := range conns {
+		conns[i] = overloadDial(t, s)
+	}
+	return conns
+}
+
 // overloadPuts sends all puts at once, and closes the channel when all have ended.
 func overloadPuts(ctx context.Context, conns []*grpc.ClientConn, each, size int) <-chan error {
 	put := &pb.PutRequest{Key: []byte("heavy"), Value: make([]byte, size)}
@@ -124,10 +133,7 @@ func TestOverloadStaysBounded(t *testing.T) {
 	lead := leader(t, cluster)
 	ctx, cancel := context.WithTimeout(t.Context(), 6*harness.Patience())
 	defer cancel()
-	var conns []*grpc.ClientConn
-	for range 200 {
-		conns = append(conns, overloadDial(t, lead))
-	}
+	conns := overloadDialMany(t, lead, 200)
 	light := pb.NewKVClient(overloadDial(t, cluster.Others(lead)[0]))
 	leases := pb.NewLeaseClient(overloadDial(t, lead))
 	lease, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(ttl.Seconds())})
@@ -192,10 +198,7 @@ func TestOverloadDropsAndReleases(t *testing.T) {
 	// is as fast as large ones arrive on a busy machine. So small puts form the queue.
 	conns := []*grpc.ClientConn{overloadDial(t, lead)}
 	// Each of at most eight shards has its own window, and only one of them is full.
-	var small []*grpc.ClientConn
-	for range 16 {
-		small = append(small, overloadDial(t, lead))
-	}
+	small := overloadDialMany(t, lead, 16)
 	var client sync.WaitGroup
 	client.Go(func() {
 		for ctx.Err() == nil {
