@@ -12,7 +12,7 @@
  *
  *   four streams opened --all closed--> probing --every URL refuses--> report
  *            ^                           |   ^
- *            '----- a stream reopens ----'   '-- connected or reset: retry,
+ *            '---- the peer responds ----'   '-- connected or reset: retry,
  *                                                up to TRIES_MAX probes
  */
 #include "internal.h"
@@ -39,6 +39,15 @@ static void stop_asking(struct death *death)
     death->dial = NULL;
 }
 
+static bool has_stream(const struct peer *peer)
+{
+    for (int kind = FRAME_MSGAPP; kind <= FRAME_MESSAGE; kind++)
+        if (peer->readers[kind].streaming ||
+            stream_writer_is_up(&peer->writers[kind]))
+            return true;
+    return false;
+}
+
 static void on_port_asked(void *arg, struct conn *conn, const char *why)
 {
     struct death *death = arg;
@@ -48,7 +57,7 @@ static void on_port_asked(void *arg, struct conn *conn, const char *why)
     death->dial = NULL;
     if (conn != NULL)
         conn_close(conn, NULL, NULL);
-    if (conn != NULL || strcmp(why, CONN_RESET) == 0) {
+    if (conn != NULL || strcmp(why, CONN_RESET) == 0 || has_stream(peer)) {
         death->url = 0;
         if (++death->tries < TRIES_MAX)
             net_timer_set(&peers->net, &death->again,
@@ -105,7 +114,10 @@ static unsigned stream_bit(bool reader, enum frame_kind kind)
 
 void death_stream_up(struct peer *peer, bool reader, enum frame_kind kind)
 {
-    stop_asking(&peer->death);
+    /* Only a response proves that the peer runs. Its request may have waited in
+     * the backlog since before its exit. */
+    if (reader)
+        stop_asking(&peer->death);
     peer->death.seen |= stream_bit(reader, kind);
 }
 
@@ -114,10 +126,8 @@ void death_stream_ended(struct peer *peer)
     struct death *death = &peer->death;
     bool all_seen = death->seen == ALL_STREAMS;
 
-    for (int kind = FRAME_MSGAPP; kind <= FRAME_MESSAGE; kind++)
-        if (peer->readers[kind].streaming ||
-            stream_writer_is_up(&peer->writers[kind]))
-            return;
+    if (has_stream(peer))
+        return;
     death->seen = 0;
     if (!all_seen || peer->gone || peer->peers->config.died == NULL)
         return;

@@ -110,6 +110,31 @@ static void a_reset_probe_is_repeated(void **state)
     bed_until(bed, a->died[2] > 0);
 }
 
+static void queued_stream_requests_prove_nothing(void **state)
+{
+    struct bed *bed = *state;
+    struct member *a = bed_member(bed, 1);
+    struct member *b = bed_member(bed, 2);
+    const struct peer *peer = a->peers->list;
+    struct stream_reader *reader = &b->peers->list->readers[FRAME_MESSAGE];
+
+    /* b's last request waits in a's backlog until a has begun to probe. */
+    member_listen(a, false);
+    member_listen(b, false);
+    stop_clock();
+    stream_reader_restart(reader);
+    test_wait_until((uv_run(&bed->loop, UV_RUN_NOWAIT), reader->conn != NULL));
+    peers_remove(b->peers, 1);
+    test_wait_until((uv_run(&bed->loop, UV_RUN_NOWAIT), peer->death.tries > 0));
+    uint64_t before = peer->signs_of_life;
+    member_listen(a, true);
+    test_wait_until(
+        (uv_run(&bed->loop, UV_RUN_NOWAIT), peer->signs_of_life != before));
+    member_close_port(b);
+    resume_clock();
+    bed_until(bed, a->died[2] > 0);
+}
+
 static void open_ports_say_that_it_lives(void **state)
 {
     struct bed *bed = *state;
@@ -187,6 +212,7 @@ int main(void)
         WITH_TWO(ends_are_told_once),
         WITH_TWO(ports_may_close_later),
         WITH_TWO(a_reset_probe_is_repeated),
+        WITH_TWO(queued_stream_requests_prove_nothing),
         WITH_TWO(open_ports_say_that_it_lives),
         WITH_TWO(one_channel_says_nothing),
         WITH_TWO(closed_ports_say_nothing),
