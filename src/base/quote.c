@@ -5,28 +5,14 @@
 
 #include <string.h>
 
-char *quote_text(const char *text)
+/* Decodes a valid UTF-8 character of `len` bytes. */
+static uint32_t decode(const uint8_t *at, size_t len)
 {
-    static const char named[] = "abtnvfr";
-    static const char codes[] = "\a\b\t\n\v\f\r";
-    struct buf buf = {0};
+    uint32_t code = len > 1 ? at[0] & (0x7fU >> len) : at[0];
 
-    buf_append(&buf, "\"", 1);
-    for (; *text != '\0'; text++) {
-        const char *code = strchr(codes, *text);
-
-        if (*text == '"' || *text == '\\')
-            buf_printf(&buf, "\\%c", *text);
-        else if (code != NULL)
-            buf_printf(&buf, "\\%c", named[code - codes]);
-        else if ((unsigned char)*text < ' ' || *text == 0x7f)
-            buf_printf(&buf, "\\x%02x", (unsigned)(unsigned char)*text);
-        else
-            /* Non-ASCII bytes are copied unchanged. */
-            buf_append(&buf, text, 1);
-    }
-    buf_append(&buf, "\"", 2); /* with its NUL */
-    return (char *)buf.data;
+    for (size_t i = 1; i < len; i++)
+        code = code << 6 | (at[i] & 0x3fU);
+    return code;
 }
 
 /* Returns the length of the first character, or 0 if it is not printable. */
@@ -37,14 +23,45 @@ static size_t printable_length(const uint8_t *at, size_t left)
         {0x2028, 0x202e}, {0x2060, 0x206f}, {0xfeff, 0xfeff},
     };
     size_t len = utf8_length(at, left);
-    uint32_t code = len > 1 ? at[0] & (0x7fU >> len) : at[0];
+    uint32_t code = decode(at, len);
 
-    for (size_t i = 1; i < len; i++)
-        code = code << 6 | (at[i] & 0x3fU);
     for (size_t i = 0; i < sizeof(hidden) / sizeof(hidden[0]); i++)
         if (code >= hidden[i][0] && code <= hidden[i][1])
             return 0;
     return len;
+}
+
+void quote_like_go(struct buf *out, struct bytes bytes)
+{
+    static const char named[] = "\"\\abtnvfr";
+    static const char codes[] = "\"\\\a\b\t\n\v\f\r";
+
+    buf_append(out, "\"", 1);
+    for (size_t at = 0; at < bytes.len;) {
+        const uint8_t *next = bytes.data + at;
+        const char *code = memchr(codes, *next, sizeof(codes) - 1);
+        size_t len = utf8_length(next, bytes.len - at);
+
+        if (code != NULL)
+            buf_printf(out, "\\%c", named[code - codes]);
+        else if (printable_length(next, bytes.len - at) > 0)
+            buf_append(out, next, len);
+        else if (len > 1)
+            buf_printf(out, "\\u%04x", decode(next, len));
+        else
+            buf_printf(out, "\\x%02x", *next);
+        at += len > 0 ? len : 1;
+    }
+    buf_append(out, "\"", 1);
+}
+
+char *quote_text(const char *text)
+{
+    struct buf buf = {0};
+
+    quote_like_go(&buf, bytes_of_string(text));
+    buf_append(&buf, "", 1);
+    return (char *)buf.data;
 }
 
 bool quote_is_printable(struct bytes bytes)

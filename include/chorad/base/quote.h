@@ -4,7 +4,11 @@
 
 #include "chorad/base/mem.h"
 
-/* Quotes `text` as Go's strconv.Quote does. The caller frees the result. */
+/* Appends the bytes as Go's strconv.Quote does. Beyond ASCII, it escapes only what
+ * quote_is_printable rejects. */
+void quote_like_go(struct buf *out, struct bytes bytes);
+
+/* Returns `text` as quote_like_go writes it. The caller frees the result. */
 char *quote_text(const char *text);
 
 /* Whether the bytes are UTF-8 that a terminal shows as it is: no control

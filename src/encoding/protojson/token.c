@@ -5,7 +5,6 @@
 #include "chorad/base/quote.h"
 #include "chorad/base/utf8.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 /* The length of an escape such as \u12ab. */
@@ -60,33 +59,6 @@ static void append_utf8(struct buf *out, uint32_t c)
     out->len += (size_t)(at - begin);
 }
 
-/* Appends the bytes in double quotes, with Go-style escapes for ASCII
- * characters. The bytes may end within a UTF-8 character, so invalid ones are
- * written in hexadecimal. */
-static void append_quoted(struct buf *out, const uint8_t *at, size_t len)
-{
-    buf_append(out, "\"", 1);
-    for (size_t i = 0; i < len;) {
-        size_t size = utf8_length(at + i, len - i);
-        char one[2] = {(char)at[i], '\0'};
-        char *quoted;
-
-        if (size == 0) {
-            buf_printf(out, "\\x%02x", at[i++]);
-            continue;
-        }
-        if (size == 1) {
-            quoted = quote_text(one);
-            buf_append(out, quoted + 1, strlen(quoted) - 2);
-            free(quoted);
-        } else {
-            buf_append(out, at + i, size);
-        }
-        i += size;
-    }
-    buf_append(out, "\"", 1);
-}
-
 /* Reads the second escape of a UTF-16 surrogate pair. `at` points after the
  * first escape, and may be at the end of the input. */
 static int read_second_half(struct reader *r, const uint8_t *at, int32_t first,
@@ -102,7 +74,7 @@ static int read_second_half(struct reader *r, const uint8_t *at, int32_t first,
     if (first >= 0xdc00 || second < 0xdc00 || second > 0xdfff) {
         (void)refuse_at(r, r->at, "syntax error ");
         buf_printf(r->error, "invalid escape code ");
-        append_quoted(r->error, at, ESCAPE_LEN);
+        quote_like_go(r->error, bytes_of(at, ESCAPE_LEN));
         buf_printf(r->error, " in string");
         return ERR_INVALID;
     }

@@ -110,6 +110,9 @@ static void what_is_wrong(void **state)
     assert_refused(USER, "{\"name\":\"\\ud800 12345\"}",
                    "proto: syntax error (line 1:9): invalid escape code "
                    "\" 12345\" in string");
+    assert_refused(USER, "{\"name\":\"\\ud800>\xe2\x80\xa8 \xc3\xa4\"}",
+                   "proto: syntax error (line 1:9): invalid escape code "
+                   "\">\\u2028 \\xc3\" in string");
 }
 
 /* `open` so often, `middle`, and `close` as often. */
