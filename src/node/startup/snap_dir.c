@@ -39,7 +39,12 @@ int boot_find_snap_dir(struct boot *boot, struct errmsg *msg)
     boot->is_snap_removed = !exists;
     /* A removed directory is not created here, so that boot_check_snap_dir
      * refuses the next startup too. */
-    return err < 0 || !exists ? err : file_make_dirs(dir, msg);
+    if (err < 0 || !exists)
+        return err;
+    err = file_make_dirs(dir, msg);
+    return err < 0
+               ? err_wrap(msg, err, "--data-dir must be a writable directory")
+               : 0;
 }
 
 int boot_check_snap_dir(const struct boot *boot, struct errmsg *msg)
