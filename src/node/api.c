@@ -4,6 +4,8 @@
 
 #include "node/backup_request.h"
 
+#include "chorad/base/clock.h"
+
 /* ---- engine: writes, reads, leadership, tasks ---- */
 
 void node_propose(struct node *node, struct node_request *request)
@@ -224,7 +226,14 @@ bool node_is_rejoining(const struct node *node)
 bool node_has_leader(const struct node *node)
 {
     return atomic_load_explicit(&node->engine.status.leader,
-                                memory_order_relaxed) != RAFT_NONE;
+                                memory_order_acquire) != RAFT_NONE;
+}
+
+bool node_expects_leader(const struct node *node)
+{
+    return node_has_leader(node) ||
+           clock_mono_ns() <
+               atomic_load(&node->engine.status.expects_leader_until_ns);
 }
 
 bool node_within_quota(const struct node *node, uint64_t cost)

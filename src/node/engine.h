@@ -357,6 +357,7 @@ struct engine_status {
     _Atomic uint64_t commit;
     _Atomic uint64_t applied;
     _Atomic uint64_t quorum_backlog_bytes;
+    _Atomic uint64_t expects_leader_until_ns; /* see fast_failover.c */
     atomic_bool is_leader;
     /* For half the request timeout. See stall.c. */
     atomic_bool disk_is_stalled;

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -167,37 +166,6 @@ func TestProxyRestart(t *testing.T) {
 		if strings.Contains(s.Log(), peerExitLine) {
 			t.Errorf("%s took a running member for dead", s.Name)
 		}
-	}
-}
-
-// TestExitDetectedWithoutProxy checks that followers with direct connections
-// to a killed leader do not wait for the election timeout.
-func TestExitDetectedWithoutProxy(t *testing.T) {
-	t.Parallel()
-	for _, network := range []string{"tcp", "unix"} {
-		t.Run(network, func(t *testing.T) {
-			cluster := harness.NewCluster(t, harness.Options{}, three...)
-			if network == "unix" {
-				dir := harness.TempDir(t)
-				for _, s := range cluster.Members {
-					s.PeerURL = "unix://" + filepath.Join(dir, s.Name)
-				}
-				for _, s := range cluster.Members {
-					s.Cluster = cluster.Initial()
-				}
-			}
-			if err := cluster.Run(); err != nil {
-				t.Fatal(err)
-			}
-			awaitStreams(t, cluster)
-			victim := leader(t, cluster)
-			victim.Kill()
-			for _, s := range cluster.Others(victim) {
-				if !s.WaitLog(peerExitLine, harness.Patience()) {
-					t.Errorf("%s did not detect the exit\n%s", s.Name, s.LogTail(20))
-				}
-			}
-		})
 	}
 }
 

@@ -101,7 +101,7 @@ bool services_has_leader(void *ctx)
     const struct services *services = ctx;
 
     return has_just_restarted(services->node) ||
-           node_has_leader(services->node);
+           node_expects_leader(services->node);
 }
 
 bool services_is_learner(void *ctx)

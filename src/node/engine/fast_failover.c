@@ -7,6 +7,7 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 
 /* Pre-vote attempts per member. The other voters may see the exit slightly later. */
@@ -68,6 +69,10 @@ void engine_died(struct engine *engine, uint64_t id)
     log_info("leader process exited; skipping the election timeout",
              LOG_HEX("leader-id", id),
              LOG_HEX("local-member-id", engine->config.member_id));
+    /* The leader's watchers reconnect now, and `no leader` would end them for
+     * good. An etcd follower keeps its leader for up to two election timeouts. */
+    atomic_store(&engine->status.expects_leader_until_ns,
+                 clock_mono_ns() + 2 * engine_election_ns(engine));
     raft_forget_leader(engine->raft);
     s->term = engine->term;
     s->tries = 0;

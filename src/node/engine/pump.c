@@ -352,7 +352,8 @@ static void publish_status(struct engine *engine)
     atomic_store_explicit(&out->term, status.term, memory_order_relaxed);
     atomic_store_explicit(&out->commit, status.commit, memory_order_relaxed);
     atomic_store_explicit(&out->applied, engine->applied, memory_order_relaxed);
-    atomic_store_explicit(&out->leader, status.leader, memory_order_relaxed);
+    /* A reader that sees no leader also sees expects_leader_until_ns. */
+    atomic_store_explicit(&out->leader, status.leader, memory_order_release);
     atomic_store_explicit(&out->is_leader, leads, memory_order_relaxed);
     if (leads && engine->applied_term == status.term)
         engine_begin_serving(engine);
