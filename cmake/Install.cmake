@@ -42,3 +42,5 @@ install(FILES docs/chorad.conf.yml.sample RENAME chorad.yml
   DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 install(FILES packaging/prometheus/alerts.yml packaging/prometheus/prometheus.yml
   packaging/grafana/chorad.json DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
+# The changelog and the alerts' runbooks link to docs/.
+install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR})

@@ -31,6 +31,7 @@ RUN docker/minimal-root /out/chorad /out/minimal
 
 FROM scratch AS minimal
 COPY --from=build /out/minimal /
+COPY packaging/debian/copyright /usr/share/doc/chorad/
 ENV PATH=/usr/local/bin:/usr/bin
 EXPOSE 2379 2380
 USER 2379:2379
@@ -57,6 +58,7 @@ RUN apt-get update -qq \
     && ln -s /usr/local/bin/healthcheck /opt/bitnami/scripts/etcd/healthcheck.sh \
     && ln -s chorad /usr/local/bin/etcd && ln -s chorad /usr/local/bin/etcdutl
 COPY --from=build /out/chorad /usr/local/bin/
+COPY packaging/debian/copyright /usr/share/doc/chorad/
 COPY docker/entrypoint docker/etcdctl docker/healthcheck /usr/local/bin/
 
 # With this variable, the server defaults to /etcd-data and gives up root when it can.

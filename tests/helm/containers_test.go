@@ -23,6 +23,17 @@ func TestMinimalImageSize(t *testing.T) {
 	}
 }
 
+func TestLicencesAreShipped(t *testing.T) {
+	if readFile(t, chartDir+"/LICENSE") != readFile(t, "../../LICENSE") {
+		t.Error("copy LICENSE to the chart")
+	}
+	container := docker(t, "create", image)
+	t.Cleanup(func() { docker(t, "rm", container) })
+	for _, file := range []string{"doc/chorad/copyright", "doc/libc6/copyright", "common-licenses/Apache-2.0"} {
+		docker(t, "cp", container+":/usr/share/"+file, t.TempDir())
+	}
+}
+
 // A container's network namespace stands in for the host's. etcd writes the data first.
 func TestKubeadmManifest(t *testing.T) {
 	t.Parallel()

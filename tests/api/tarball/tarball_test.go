@@ -30,7 +30,7 @@ func newHost(t *testing.T, image, options string) *harness.Container {
 	harness.Docker(t, "cp", os.Getenv("TARBALL"), host.ID+":/download.tar.gz")
 	host.Shell(`tar -xzf download.tar.gz; cd chorad-*; sha256sum -cs SHA256SUMS
 		for name in glibc openssl grpc curl lmdb wslay; do grep "^$name " licenses/SOURCES; [ -s licenses/$name ]; done
-		mv chorad etcd* /bin; rm -r /chorad-*; [ ! -e /lib ]; etcd --version`).Expect(t, 0, "chorad Version")
+		[ -s docs/upgrade.md ]; mv chorad etcd* /bin; rm -r /chorad-*; [ ! -e /lib ]; etcd --version`).Expect(t, 0, "chorad Version")
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(host.Shell("tail -n 8 /log").Stdout)
