@@ -138,7 +138,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     }
     maintenance_open(&node->maintenance, clock_mono_ns());
     damage_open(&node->damage);
-    scrub_open(&node->scrub, clock_mono_ns());
+    scrub_open(&node->scrub, node->config.repair_failed, clock_mono_ns());
     members_metrics_open(&node->members);
     rejoin_open(&node->rejoin);
     leases_open(&node->leases);

@@ -132,7 +132,7 @@ struct scrub {
     bool completed;
 };
 
-void scrub_open(struct scrub *scrub, uint64_t now_ns);
+void scrub_open(struct scrub *scrub, bool repair_failed, uint64_t now_ns);
 /* Called on every tick. `snapshot_index` is that of the WAL's newest snapshot record. */
 void scrub_check(struct scrub *scrub, uint64_t snapshot_index, uint64_t now_ns);
 

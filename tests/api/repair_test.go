@@ -48,7 +48,9 @@ func awaitRepairMetric(t *testing.T, s *harness.Server, series string, least int
 	if !harness.Eventually(2*harness.Patience(), func() bool {
 		return repairMetric(t, s, series) >= float64(least)
 	}) {
-		t.Fatalf("%s of %s is below %d\n%s", series, s.Name, least, s.LogTail(25))
+		// Under load, the log's tail has only warnings about slow requests.
+		lines := regexp.MustCompile(`(?m)^.*(repair|damage|snapshot|starting chorad).*\n`).FindAllString(s.Log(), -1)
+		t.Fatalf("%s of %s is below %d\n%s", series, s.Name, least, strings.Join(lines[max(0, len(lines)-25):], ""))
 	}
 }
 
@@ -446,6 +448,29 @@ func TestRepairOnceASourceReturns(t *testing.T) {
 	launchMembers(t, cluster.Others(victim)...)
 	awaitRepairs(t, victim, 1)
 	putOnce(t, victim, "after the alarm")
+	sameHashes(t, cluster)
+}
+
+// The index checkpoint lets the startup miss the damage, and no client reads it again.
+func TestRepairIsRetriedAfterAFailedTransfer(t *testing.T) {
+	harness.ReleaseOnly(t)
+	t.Parallel()
+	cluster := repairCluster(t, harness.Options{})
+	victim := cluster.Members[0]
+	client := httpClient(t, victim)
+	storeKey(t, client, "key", victim)
+	for i := range 34 {
+		mustCall(t)(client.Put(timeout(t), fmt.Sprint("large", i), strings.Repeat("y", 1<<20)))
+	}
+	mustCall(t)(victim.Stop(syscall.SIGTERM, harness.Patience()))
+	cluster.Kill()
+	damageKey(t, victim, "key")
+	harness.WriteFile(t, filepath.Join(victim.DataDir, "member/repair/pending"), "", 0o600)
+	launchMembers(t, victim)
+	awaitLogs(t, repairFailed, victim)
+	launchMembers(t, cluster.Others(victim)...)
+	awaitRepairs(t, victim, 1)
+	awaitLogs(t, "the scrub found damage in the store", victim)
 	sameHashes(t, cluster)
 }
 

@@ -14,9 +14,6 @@
 #define SEARCH_ELECTIONS 3
 /* The pause between two searches, in election timeouts. */
 #define RETRY_ELECTIONS 15
-/* The pause after a failed repair. It keeps a repair that fails every time from
- * restarting the member continuously. */
-#define AFTER_FAILURE_NS (60 * NS_PER_S)
 
 #define REPAIR_REMEDY                                                          \
     "fix the cause and restart this member; or remove it with `etcdctl "       \
@@ -37,7 +34,7 @@ void damage_init(struct damage *damage)
     damage->peers_key = UINT64_MAX;
     damage->disarms = repair_is_done(config);
     if (config->repair_failed)
-        damage->retry_ns = clock_mono_ns() + AFTER_FAILURE_NS;
+        damage->retry_ns = clock_mono_ns() + REPAIR_PAUSE_NS;
     atomic_store(&damage->possible, config->repair_limit > 0 && peers.n > 0 &&
                                         !config->repair_failed);
     cluster_list_close(&peers);

@@ -5,6 +5,9 @@
 #include "node/repair.h"
 
 #define REPAIR_RESPONSE_MAX ((size_t)256)
+/* The pause after a failed repair. It keeps a repair that fails every time from
+ * restarting the member continuously. */
+#define REPAIR_PAUSE_NS (60 * NS_PER_S)
 
 /* ---- request.c: pure ---- */
 

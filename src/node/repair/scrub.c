@@ -166,14 +166,17 @@ static struct metric *findings_metric(const char *part)
                           &label, 1);
 }
 
-void scrub_open(struct scrub *scrub, uint64_t now_ns)
+void scrub_open(struct scrub *scrub, bool repair_failed, uint64_t now_ns)
 {
+    /* A startup may miss the damage that a failed repair has left. The first pass
+     * finds it again as soon as another repair may start. */
+    uint64_t delay_ns = repair_failed ? REPAIR_PAUSE_NS : FIRST_DELAY_MAX_NS;
+
     scrub->thread = (struct engine_thread){
         .name = "scrub", .run = run_scrub, .done = on_scrub_ended};
     scrub->completed_ns = now_ns;
-    scrub->due_ns =
-        now_ns + (scrub->interval_ns < FIRST_DELAY_MAX_NS ? scrub->interval_ns
-                                                          : FIRST_DELAY_MAX_NS);
+    scrub->due_ns = now_ns + (scrub->interval_ns < delay_ns ? scrub->interval_ns
+                                                            : delay_ns);
     scrub->age = metric_gauge(
         "chorad_scrub_age_seconds",
         "Time since the latest complete scrub, or since startup if there has "
