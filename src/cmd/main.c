@@ -8,6 +8,7 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -125,6 +126,8 @@ int main(int argc, char *argv[])
 
     mem_tune();
     fill_standard_streams();
+    /* gRPC's detached threads may still use OpenSSL while the process exits. */
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
     /* libuv reads this variable when its pool is first used. setenv is safe,
      * because no other thread exists yet. */
     (void)setenv("UV_THREADPOOL_SIZE", NODE_POOL_THREADS, 1);

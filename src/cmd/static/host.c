@@ -32,7 +32,9 @@ __attribute__((constructor)) static void adapt_to_host(void)
     CHECK(__nss_configure_lookup("hosts", "files dns") == 0);
     CHECK(__nss_configure_lookup("services", "files") == 0);
     CHECK(__nss_configure_lookup("passwd", "files") == 0);
-    /* openssl.cnf is not read, because it can load providers and engines. */
-    CHECK(OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL) == 1);
+    /* openssl.cnf is not read, because it can load providers and engines. Only
+     * the first call can set NO_ATEXIT, which main explains. */
+    CHECK(OPENSSL_init_crypto(
+              OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ATEXIT, NULL) == 1);
     find_system_cas();
 }
