@@ -227,9 +227,9 @@ bool node_repairs_damage(const struct node *node);
 bool node_is_rejoining(const struct node *node);
 /* Returns whether this member knows of a leader. Any thread. */
 bool node_has_leader(const struct node *node);
-/* Like node_has_leader, but also true for a while after the leader's process has exited.
- * It decides on new calls that require a leader. Any thread. */
-bool node_expects_leader(const struct node *node);
+/* Returns whether the leader's process exited so recently that an etcd member might not
+ * have noticed yet. Any thread. */
+bool node_is_failing_over(const struct node *node);
 
 /* The node owns these five. The pointers stay valid until node_close. */
 struct mvcc *node_mvcc(struct node *node);

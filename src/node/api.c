@@ -229,11 +229,10 @@ bool node_has_leader(const struct node *node)
                                 memory_order_acquire) != RAFT_NONE;
 }
 
-bool node_expects_leader(const struct node *node)
+bool node_is_failing_over(const struct node *node)
 {
-    return node_has_leader(node) ||
-           clock_mono_ns() <
-               atomic_load(&node->engine.status.expects_leader_until_ns);
+    return clock_mono_ns() <
+           atomic_load(&node->engine.status.expects_leader_until_ns);
 }
 
 bool node_within_quota(const struct node *node, uint64_t cost)

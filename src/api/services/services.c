@@ -101,7 +101,9 @@ bool services_has_leader(void *ctx)
     const struct services *services = ctx;
 
     return has_just_restarted(services->node) ||
-           node_expects_leader(services->node);
+           node_has_leader(services->node) ||
+           (node_is_failing_over(services->node) &&
+            !atomic_load(&services->ends_leader_streams));
 }
 
 bool services_is_learner(void *ctx)
