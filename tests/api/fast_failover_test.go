@@ -55,6 +55,9 @@ func TestFastFailoverAdmitsLeaderWatches(t *testing.T) {
 	cluster := harness.StartCluster(t, harness.Options{Args: []string{
 		fmt.Sprint("--election-timeout=", election.Milliseconds())}}, three...)
 	awaitStreams(t, cluster)
+	// A member counts the time before the first election as leaderless until one of its
+	// checks, four per election timeout, has seen the leader.
+	time.Sleep(election / 2)
 	victim := leader(t, cluster)
 	survivor, other := cluster.Others(victim)[0], cluster.Others(victim)[1]
 	watches := pb.NewWatchClient(overloadDial(t, survivor))
