@@ -45,6 +45,7 @@ struct health_facts {
     bool has_caught_up; /* ever, with this data directory */
     bool is_published;  /* its name and client URLs, since its startup */
     bool has_leader;
+    bool has_lost_leader; /* it has had none for 2.5 election timeouts */
     /* For half the request timeout, its disk has blocked writes or no waiting entry
      * was committed. */
     bool writes_are_stalled;
@@ -79,7 +80,8 @@ struct node_health {
     enum node_stage stage;
     enum node_stage first_read_stage; /* the first that serves local data */
 
-    bool has_leader; /* for calls that require one */
+    bool has_leader;          /* for calls that require one */
+    bool ends_leader_streams; /* all that require one */
     enum health_admission admission[HEALTH_NEEDS];
     /* A read that is held or redirected is served if a barrier passes meanwhile. */
     bool tries_reads;

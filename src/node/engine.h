@@ -359,6 +359,7 @@ struct engine_status {
     _Atomic uint64_t quorum_backlog_bytes;
     _Atomic uint64_t expects_leader_until_ns; /* see fast_failover.c */
     atomic_bool is_leader;
+    atomic_bool has_lost_leader; /* see struct health_facts */
     /* For half the request timeout. See stall.c. */
     atomic_bool disk_is_stalled;
     atomic_bool commit_is_stalled;

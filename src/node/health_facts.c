@@ -25,6 +25,7 @@ struct node_health node_health(const struct node *node)
         .has_caught_up = node_has_caught_up(node),
         .is_published = atomic_load(&node->maintenance.published),
         .has_leader = node_has_leader(node),
+        .has_lost_leader = atomic_load(&status->has_lost_leader),
         .writes_are_stalled = atomic_load(&status->disk_is_stalled) ||
                               atomic_load(&status->commit_is_stalled),
         .redirects_clients = node->config.redirect_clients,

@@ -52,12 +52,11 @@ func TestExitDetectedWithoutProxy(t *testing.T) {
 func TestFastFailoverAdmitsLeaderWatches(t *testing.T) {
 	t.Parallel()
 	const election = 3 * time.Second
+	// The first election is a long one. Its time must not count against the next.
 	cluster := harness.StartCluster(t, harness.Options{Args: []string{
+		"--initial-election-tick-advance=false",
 		fmt.Sprint("--election-timeout=", election.Milliseconds())}}, three...)
 	awaitStreams(t, cluster)
-	// A member counts the time before the first election as leaderless until one of its
-	// checks, four per election timeout, has seen the leader.
-	time.Sleep(election / 2)
 	victim := leader(t, cluster)
 	survivor, other := cluster.Others(victim)[0], cluster.Others(victim)[1]
 	watches := pb.NewWatchClient(overloadDial(t, survivor))

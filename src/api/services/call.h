@@ -78,9 +78,6 @@ struct services {
     struct metric_histogram *_Atomic took[SERVICE_TYPES][2];
     struct metric_histogram *_Atomic range_took[2];
     struct metric *slow_apply;
-    uint64_t leaderless_checks; /* in a row; see redirect.c */
-    /* The latest check ended the streams that require a leader. */
-    atomic_bool ends_leader_streams;
     /* Each of these belongs to the service that uses it. */
     struct admin_service *admin;
     struct pool *passwords;

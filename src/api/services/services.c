@@ -96,14 +96,23 @@ static bool has_just_restarted(const struct node *node)
            !node_health(node).is_redirecting;
 }
 
+/* A client whose stream has ended for want of a leader must not open another. */
+static bool expects_leader(const struct node *node)
+{
+    struct node_health health;
+
+    if (!node_is_failing_over(node))
+        return false;
+    health = node_health(node);
+    return !health.ends_leader_streams && !health.ends_leader_watches;
+}
+
 bool services_has_leader(void *ctx)
 {
     const struct services *services = ctx;
 
     return has_just_restarted(services->node) ||
-           node_has_leader(services->node) ||
-           (node_is_failing_over(services->node) &&
-            !atomic_load(&services->ends_leader_streams));
+           node_has_leader(services->node) || expects_leader(services->node);
 }
 
 bool services_is_learner(void *ctx)

@@ -26,6 +26,13 @@ static bool has_lasted(const struct engine *engine, uint64_t ticks,
     return ticks >= timeouts * engine_election_ticks(engine);
 }
 
+/* Streams that require a leader end after 2.5 election timeouts without one.
+ * etcd takes two to three. */
+static bool has_outlasted_streams(const struct engine *engine, uint64_t ticks)
+{
+    return has_lasted(engine, 2 * ticks, 5);
+}
+
 /* A leader that is not known to run chorad is assumed to have etcd's smaller window. */
 static uint64_t leader_window_messages(const struct engine *engine)
 {
@@ -96,7 +103,7 @@ static enum node_outage classify_outage(const struct engine *engine)
 
     if (has_lasted(engine, a->unfed_ticks, UNFED_MAX))
         return NODE_OUTAGE_LONG;
-    return has_lasted(engine, 2 * a->detached_ticks, 5)
+    return has_outlasted_streams(engine, a->detached_ticks)
                ? NODE_OUTAGE_LEADER_LOST
                : NODE_OUTAGE_SHORT;
 }
@@ -128,6 +135,9 @@ static void publish_availability(struct engine *engine)
         atomic_exchange(&engine->status.availability, now);
 
     atomic_store(&engine->status.outage, classify_outage(engine));
+    atomic_store(
+        &engine->status.has_lost_leader,
+        has_outlasted_streams(engine, engine->availability.leaderless_ticks));
     if (engine->config.redirect_clients)
         log_redirection(before, now);
 }
@@ -151,6 +161,12 @@ void engine_confirm_availability(struct engine *engine)
     publish_availability(engine);
 }
 
+void engine_reset_leaderless_time(struct engine *engine)
+{
+    engine->availability.leaderless_ticks = 0;
+    publish_availability(engine);
+}
+
 static void count_follower_tick(struct engine *engine)
 {
     struct availability *a = &engine->availability;
@@ -162,7 +178,6 @@ static void count_follower_tick(struct engine *engine)
         if (++a->leaderless_ticks >= LEADERLESS_MAX * timeout)
             a->unconfirmed_ticks = UNCONFIRMED_MAX * timeout;
     } else {
-        a->leaderless_ticks = 0;
         /* Ticks spent applying committed entries do not count, because a large
          * entry delays every member alike. */
         a->unconfirmed_ticks += !engine_has_committed(engine);

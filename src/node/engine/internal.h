@@ -159,6 +159,8 @@ void engine_refresh(struct engine *engine);
 void engine_check_availability(struct engine *engine);
 /* Records that this member has passed a read barrier, or has become leader. */
 void engine_confirm_availability(struct engine *engine);
+/* Records that this member has learned of another member's leadership. */
+void engine_reset_leaderless_time(struct engine *engine);
 
 /* ---- stage.c ---- */
 

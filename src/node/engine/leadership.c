@@ -33,6 +33,7 @@ static void leader_changed(struct engine *engine, uint64_t leader, bool self)
         engine->leadership.since_ns = clock_mono_ns();
         engine_confirm_availability(engine);
     } else {
+        engine_reset_leaderless_time(engine);
         engine_lose_freshness(engine);
     }
     engine_check_transferees(engine, clock_mono_ns());

@@ -69,6 +69,7 @@ struct node_health health_decide(const struct health_facts *facts)
         .first_read_stage =
             facts->has_caught_up ? NODE_LEADERLESS : NODE_SERVING,
         .has_leader = facts->has_leader,
+        .ends_leader_streams = facts->has_lost_leader,
     };
 
     if (facts->redirects_clients)

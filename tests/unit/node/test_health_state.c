@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #define HEALTH_PAGE "docs/reference/health.md"
-#define FLAG_COUNT 7
+#define FLAG_COUNT 8
 #define COMBINATIONS                                                           \
     ((NODE_SERVING + 1) * (NODE_CUT_OFF + 1) * (NODE_OUTAGE_LONG + 1)          \
      << FLAG_COUNT)
@@ -37,6 +37,7 @@ static struct health_facts facts_of(unsigned n)
     facts.has_caught_up = take_digit(&n, 2);
     facts.is_published = take_digit(&n, 2);
     facts.has_leader = take_digit(&n, 2);
+    facts.has_lost_leader = take_digit(&n, 2);
     facts.writes_are_stalled = take_digit(&n, 2);
     facts.redirects_clients = take_digit(&n, 2);
     return facts;
@@ -94,6 +95,8 @@ static void check_flag_only_redirects(struct health_facts facts)
     assert_int_equal(off.is_serving, facts.refusal == NULL);
     assert_ptr_equal(off.health_error, given.health_error);
     assert_ptr_equal(off.ready_error, given.ready_error);
+    assert_int_equal(off.ends_leader_streams, facts.has_lost_leader);
+    assert_int_equal(given.ends_leader_streams, facts.has_lost_leader);
     assert_false(off.is_redirecting || off.ends_watches ||
                  off.ends_leader_watches);
     for (int need = 0; need < HEALTH_NEEDS; need++)
