@@ -27,7 +27,7 @@ static bool has_lasted(const struct engine *engine, uint64_t ticks,
 }
 
 /* Streams that require a leader end after 2.5 election timeouts without one.
- * etcd takes two to three. */
+ * etcd takes two to three, after an election timeout in which it notices the loss. */
 static bool has_outlasted_streams(const struct engine *engine, uint64_t ticks)
 {
     return has_lasted(engine, 2 * ticks, 5);
@@ -142,17 +142,24 @@ static void publish_availability(struct engine *engine)
         log_redirection(before, now);
 }
 
-static void reset_outage(struct engine *engine)
+static void reset_leaderless_ticks(struct engine *engine)
 {
     struct availability *a = &engine->availability;
 
     a->leaderless_ticks = 0;
+    /* A follower that is behind or has a stalled disk stays detached. */
+    if (engine->role == RAFT_LEADER || !is_detached(engine))
+        a->detached_ticks = 0;
+}
+
+static void reset_outage(struct engine *engine)
+{
+    struct availability *a = &engine->availability;
+
     a->unconfirmed_ticks = 0;
     a->unreached_ticks = 0;
     a->unfed_ticks = 0;
-    /* A follower with a stalled disk may pass barriers and still be detached. */
-    if (engine->role == RAFT_LEADER || !is_detached(engine))
-        a->detached_ticks = 0;
+    reset_leaderless_ticks(engine);
 }
 
 void engine_confirm_availability(struct engine *engine)
@@ -163,7 +170,7 @@ void engine_confirm_availability(struct engine *engine)
 
 void engine_reset_leaderless_time(struct engine *engine)
 {
-    engine->availability.leaderless_ticks = 0;
+    reset_leaderless_ticks(engine);
     publish_availability(engine);
 }
 

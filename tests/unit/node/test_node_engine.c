@@ -956,6 +956,32 @@ static void a_leader_that_is_heard_again_stays(void **state)
     assert_null(said(b, RAFT_MSG_PRE_VOTE));
 }
 
+static void check_availability_for(struct bench *b, unsigned ticks)
+{
+    for (unsigned i = 0; i < ticks; i++)
+        engine_check_availability(&b->engine);
+}
+
+/* The leader exits before the member's next tick or read barrier. */
+static void an_election_restarts_the_leaderless_time(void **state)
+{
+    struct bench *b = *state;
+    const struct engine_status *status = &b->engine.status;
+    unsigned timeout = engine_election_ticks(&b->engine);
+
+    check_availability_for(b, timeout * 3 / 2);
+    follow(b, 3);
+    engine_died(&b->engine, 3);
+    engine_pump(&b->engine);
+    assert_int_equal(b->engine.leader, RAFT_NONE);
+    check_availability_for(b, timeout * 5 / 2 - 1);
+    assert_false(status->has_lost_leader);
+    assert_int_equal(status->outage, NODE_OUTAGE_SHORT);
+    check_availability_for(b, 1);
+    assert_true(status->has_lost_leader);
+    assert_int_equal(status->outage, NODE_OUTAGE_LEADER_LOST);
+}
+
 /* ---- what was lost with a leader ---- */
 
 /* OTHER leads, and this member has all that it had to know. */
@@ -1292,6 +1318,7 @@ int main(void)
         OF_THREE(a_lagging_follower_does_not_hide_the_backlog),
         OF_THREE(asks_at_once_where_the_leader_died),
         OF_THREE(a_leader_that_is_heard_again_stays),
+        OF_THREE(an_election_restarts_the_leaderless_time),
         OF_THREE(what_was_lost_with_a_leader_is_proposed_again),
         OF_THREE(behind_a_snapshot_nothing_is_proposed_again),
         OF_THREE(heartbeats_pass_a_half_applied_entry),
