@@ -22,14 +22,20 @@ var writeReleaseFlag = flag.String("write-release", "",
 	"commit whose fixtures the tests write, see testdata/releases/make")
 
 // newestRelease is the only release that is built outside the release tier.
-const newestRelease = "1726597b"
+const newestRelease = "be7ad2de"
 
 // releases are the released commits that have a fixture, oldest first.
 var releases = []struct {
 	commit     string
 	checkpoint bool // it writes index checkpoints
 	folder     bool // testdata/releases/COMMIT has its clusters, backups and managed hosts
-}{{"79bf2fb", false, false}, {"36d8719", true, false}, {"27240440", true, false}, {"1726597b", true, true}}
+}{
+	{"79bf2fb", false, false},
+	{"36d8719", true, false},
+	{"27240440", true, false},
+	{"1726597b", true, true},
+	{"be7ad2de", true, true},
+}
 
 var releaseBuild sync.Mutex
 
@@ -118,10 +124,10 @@ func TestReleasedCluster(t *testing.T) {
 	t.Parallel()
 	// Without the git history, the whole test is skipped.
 	newest := releasedBinary(t, newestRelease)
-	runParallel(t, newestRelease, func(t *testing.T) {
-		testWithRelease(t, newest)
-		runParallel(t, "lease", func(t *testing.T) { testLeaseBesideRelease(t, newest) })
-		runParallel(t, "managed hosts", func(t *testing.T) { testHostsBesideRelease(t, newest) })
+	runParallel(t, newestRelease, func(t *testing.T) { testAllWithRelease(t, newest) })
+	runParallel(t, "1726597b", func(t *testing.T) {
+		harness.ReleaseOnly(t)
+		testAllWithRelease(t, releasedBinary(t, "1726597b"))
 	})
 	// This release has no lease countdowns or managed hosts.
 	runParallel(t, "27240440", func(t *testing.T) {
@@ -133,6 +139,12 @@ func TestReleasedCluster(t *testing.T) {
 		harness.ReleaseOnly(t)
 		testBesideRelease(t, releasedBinary(t, "36d8719"))
 	})
+}
+
+func testAllWithRelease(t *testing.T, old string) {
+	testWithRelease(t, old)
+	runParallel(t, "lease", func(t *testing.T) { testLeaseBesideRelease(t, old) })
+	runParallel(t, "managed hosts", func(t *testing.T) { testHostsBesideRelease(t, old) })
 }
 
 func testWithRelease(t *testing.T, old string) {
