@@ -45,7 +45,8 @@ struct health_facts {
     bool has_caught_up; /* ever, with this data directory */
     bool is_published;  /* its name and client URLs, since its startup */
     bool has_leader;
-    bool has_lost_leader; /* it has had none for 2.5 election timeouts */
+    /* It has had none for 2.5 election timeouts, or for 4 if it saw the leader exit. */
+    bool has_lost_leader;
     /* For half the request timeout, its disk has blocked writes or no waiting entry
      * was committed. */
     bool writes_are_stalled;

@@ -325,6 +325,7 @@ struct fast_failover {
     uv_timer_t timer;
     uint64_t term; /* the term of the leader that exited */
     unsigned tries;
+    bool has_seen_exit; /* cleared when a leader is known again */
 };
 
 /* pump.c: appends that Raft has issued and that have not returned to it yet. */

@@ -27,10 +27,23 @@ static bool has_lasted(const struct engine *engine, uint64_t ticks,
 }
 
 /* Streams that require a leader end after 2.5 election timeouts without one.
- * etcd takes two to three, after an election timeout in which it notices the loss. */
+ * etcd takes two to three. */
 static bool has_outlasted_streams(const struct engine *engine, uint64_t ticks)
 {
     return has_lasted(engine, 2 * ticks, 5);
+}
+
+/* Returns for how long streams have lacked a leader. An etcd follower needs one to two
+ * election timeouts to notice that its leader has exited. A member that has seen the exit
+ * (fast_failover.c) deducts that time, so that its streams last as long as on etcd. */
+static uint64_t streams_leaderless_ticks(const struct engine *engine)
+{
+    uint64_t ticks = engine->availability.leaderless_ticks;
+    uint64_t early_ticks = engine->fast_failover.has_seen_exit
+                               ? engine_election_ticks(engine) * 3 / 2
+                               : 0;
+
+    return ticks > early_ticks ? ticks - early_ticks : 0;
 }
 
 /* A leader that is not known to run chorad is assumed to have etcd's smaller window. */
@@ -76,7 +89,8 @@ static bool disk_blocks_follower(const struct engine *engine)
 /* Returns whether this member counts as leaderless for watches that require a leader. */
 static bool is_detached(const struct engine *engine)
 {
-    return engine->leader == RAFT_NONE || disk_blocks_follower(engine) ||
+    return streams_leaderless_ticks(engine) > 0 ||
+           disk_blocks_follower(engine) ||
            has_lasted(engine, engine->availability.unconfirmed_ticks,
                       UNCONFIRMED_MAX);
 }
@@ -137,7 +151,7 @@ static void publish_availability(struct engine *engine)
     atomic_store(&engine->status.outage, classify_outage(engine));
     atomic_store(
         &engine->status.has_lost_leader,
-        has_outlasted_streams(engine, engine->availability.leaderless_ticks));
+        has_outlasted_streams(engine, streams_leaderless_ticks(engine)));
     if (engine->config.redirect_clients)
         log_redirection(before, now);
 }

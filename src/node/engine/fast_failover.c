@@ -76,6 +76,7 @@ void engine_died(struct engine *engine, uint64_t id)
     raft_forget_leader(engine->raft);
     s->term = engine->term;
     s->tries = 0;
+    s->has_seen_exit = true;
     if (raft_ids_has(&engine->conf.voters, engine->config.member_id))
         CHECK(uv_timer_start(&s->timer, on_turn_to_ask,
                              first_turn_ms(engine, id), 0) == 0);

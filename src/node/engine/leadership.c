@@ -22,6 +22,7 @@ static void leader_changed(struct engine *engine, uint64_t leader, bool self)
                  LOG_HEX("local-member-id", engine->config.member_id));
         return;
     }
+    engine->fast_failover.has_seen_exit = false;
     engine_check_stage(engine, clock_mono_ns());
     metric_inc(engine->metrics.leader_changes);
     log_info("leader elected", LOG_HEX("leader-id", leader),

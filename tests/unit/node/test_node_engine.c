@@ -962,24 +962,51 @@ static void check_availability_for(struct bench *b, unsigned ticks)
         engine_check_availability(&b->engine);
 }
 
-/* The leader exits before the member's next tick or read barrier. */
-static void an_election_restarts_the_leaderless_time(void **state)
+static void assert_leader_streams_end_after(struct bench *b, unsigned ticks)
 {
-    struct bench *b = *state;
     const struct engine_status *status = &b->engine.status;
-    unsigned timeout = engine_election_ticks(&b->engine);
 
-    check_availability_for(b, timeout * 3 / 2);
-    follow(b, 3);
-    engine_died(&b->engine, 3);
     engine_pump(&b->engine);
     assert_int_equal(b->engine.leader, RAFT_NONE);
-    check_availability_for(b, timeout * 5 / 2 - 1);
+    check_availability_for(b, ticks - 1);
     assert_false(status->has_lost_leader);
     assert_int_equal(status->outage, NODE_OUTAGE_SHORT);
     check_availability_for(b, 1);
     assert_true(status->has_lost_leader);
     assert_int_equal(status->outage, NODE_OUTAGE_LEADER_LOST);
+}
+
+/* The leader is lost before the member's next tick or read barrier. */
+static void an_election_restarts_the_leaderless_time(void **state)
+{
+    struct bench *b = *state;
+    unsigned timeout = engine_election_ticks(&b->engine);
+
+    check_availability_for(b, timeout * 3 / 2);
+    follow(b, 3);
+    raft_forget_leader(b->engine.raft);
+    assert_leader_streams_end_after(b, timeout * 5 / 2);
+}
+
+static void streams_last_as_on_etcd_after_a_leader_exit(void **state)
+{
+    struct bench *b = *state;
+
+    follow(b, 3);
+    engine_died(&b->engine, 3);
+    assert_leader_streams_end_after(b, 4 * engine_election_ticks(&b->engine));
+}
+
+static void an_earlier_exit_does_not_prolong_streams(void **state)
+{
+    struct bench *b = *state;
+    unsigned timeout = engine_election_ticks(&b->engine);
+
+    follow(b, 3);
+    engine_died(&b->engine, 3);
+    follow(b, 3);
+    raft_forget_leader(b->engine.raft);
+    assert_leader_streams_end_after(b, timeout * 5 / 2);
 }
 
 /* ---- what was lost with a leader ---- */
@@ -1319,6 +1346,8 @@ int main(void)
         OF_THREE(asks_at_once_where_the_leader_died),
         OF_THREE(a_leader_that_is_heard_again_stays),
         OF_THREE(an_election_restarts_the_leaderless_time),
+        OF_THREE(streams_last_as_on_etcd_after_a_leader_exit),
+        OF_THREE(an_earlier_exit_does_not_prolong_streams),
         OF_THREE(what_was_lost_with_a_leader_is_proposed_again),
         OF_THREE(behind_a_snapshot_nothing_is_proposed_again),
         OF_THREE(heartbeats_pass_a_half_applied_entry),
