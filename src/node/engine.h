@@ -210,7 +210,7 @@ struct availability {
     uint64_t unconfirmed_ticks; /* since its last read barrier passed */
     uint64_t
         unreached_ticks; /* that read rounds have waited since the last result */
-    uint64_t detached_ticks; /* in a row, in which it follows no leader */
+    uint64_t detached_ticks; /* consecutive; see is_detached */
     uint64_t unfed_ticks; /* since a barrier passed or an entry was applied */
     /* Messages with entries that have arrived since an append last finished. One append
      * may cover several. */

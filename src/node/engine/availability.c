@@ -26,7 +26,7 @@ static bool has_lasted(const struct engine *engine, uint64_t ticks,
     return ticks >= timeouts * engine_election_ticks(engine);
 }
 
-/* Streams that require a leader end after 2.5 election timeouts without one.
+/* Streams that require a leader end 2.5 election timeouts after they began to lack one.
  * etcd takes two to three. */
 static bool has_outlasted_streams(const struct engine *engine, uint64_t ticks)
 {
@@ -35,7 +35,7 @@ static bool has_outlasted_streams(const struct engine *engine, uint64_t ticks)
 
 /* Returns for how long streams have lacked a leader. An etcd follower needs one to two
  * election timeouts to notice that its leader has exited. A member that has seen the exit
- * (fast_failover.c) deducts that time, so that its streams last as long as on etcd. */
+ * (fast_failover.c) deducts the average, so that its streams do not end that much sooner. */
 static uint64_t streams_leaderless_ticks(const struct engine *engine)
 {
     uint64_t ticks = engine->availability.leaderless_ticks;

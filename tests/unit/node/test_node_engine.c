@@ -988,7 +988,7 @@ static void an_election_restarts_the_leaderless_time(void **state)
     assert_leader_streams_end_after(b, timeout * 5 / 2);
 }
 
-static void streams_last_as_on_etcd_after_a_leader_exit(void **state)
+static void a_leader_exit_does_not_shorten_streams(void **state)
 {
     struct bench *b = *state;
 
@@ -1346,7 +1346,7 @@ int main(void)
         OF_THREE(asks_at_once_where_the_leader_died),
         OF_THREE(a_leader_that_is_heard_again_stays),
         OF_THREE(an_election_restarts_the_leaderless_time),
-        OF_THREE(streams_last_as_on_etcd_after_a_leader_exit),
+        OF_THREE(a_leader_exit_does_not_shorten_streams),
         OF_THREE(an_earlier_exit_does_not_prolong_streams),
         OF_THREE(what_was_lost_with_a_leader_is_proposed_again),
         OF_THREE(behind_a_snapshot_nothing_is_proposed_again),
