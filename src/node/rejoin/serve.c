@@ -101,6 +101,16 @@ static bool has_other_history(const struct members *members, char *const *urls,
             caller.history != own->history);
 }
 
+/* Returns whether the member has run with another directory than the caller's. */
+static bool knows_other_directory(const struct members *members, uint64_t id,
+                                  const struct identity *caller)
+{
+    uint64_t known = identity_directory(&members->identity, id);
+    uint64_t presented = identity_directory(caller, id);
+
+    return known != 0 && presented != 0 && known != presented;
+}
+
 static unsigned offer_status(const struct members *members,
                              const struct cluster_member *joiner,
                              const struct identity *caller)
@@ -112,7 +122,8 @@ static unsigned offer_status(const struct members *members,
 
     if (seat == CLUSTER_SEAT_NONE)
         return CLUSTER_OFFER_NONE;
-    if (seat == CLUSTER_SEAT_UNUSED)
+    if (seat == CLUSTER_SEAT_UNUSED &&
+        !knows_other_directory(members, joiner->id, caller))
         return CLUSTER_OFFER_UNUSED;
     return members->engine->leader != RAFT_NONE && !members->damaged
                ? CLUSTER_OFFER_READY
