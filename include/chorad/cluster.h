@@ -257,6 +257,7 @@ struct cluster_rejoin cluster_rejoin_step(const struct cluster *cluster,
 enum {
     CLUSTER_OFFER_READY = 200,
     CLUSTER_OFFER_NO_LEADER = 202, /* or the peer's own data is damaged */
+    /* The listed member has not started, as far as the peer can tell. */
     CLUSTER_OFFER_UNUSED = 409,
     CLUSTER_OFFER_NONE = 410,
     CLUSTER_OFFER_DISABLED = 403,

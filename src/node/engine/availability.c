@@ -35,7 +35,8 @@ static bool has_outlasted_streams(const struct engine *engine, uint64_t ticks)
 
 /* Returns for how long streams have lacked a leader. An etcd follower needs one to two
  * election timeouts to notice that its leader has exited. A member that has seen the exit
- * (fast_failover.c) deducts 1.5, so that its streams last as long as on etcd, on average. */
+ * (fast_failover.c) deducts 1.5 timeouts, so that on average its streams last as long as
+ * on etcd. */
 static uint64_t streams_leaderless_ticks(const struct engine *engine)
 {
     uint64_t ticks = engine->availability.leaderless_ticks;

@@ -101,7 +101,8 @@ static bool has_other_history(const struct members *members, char *const *urls,
             caller.history != own->history);
 }
 
-/* Returns whether the member has run with another directory than the caller's. */
+/* Returns whether this member has recorded another directory id for `id` than
+ * the caller presents. The member with that id has then run before. */
 static bool knows_other_directory(const struct members *members, uint64_t id,
                                   const struct identity *caller)
 {
