@@ -130,8 +130,7 @@ func awaitFounded(t *testing.T, cluster *harness.Cluster) {
 	t.Helper()
 	for _, s := range cluster.Members {
 		if !harness.Eventually(harness.Patience(), func() bool {
-			text, _ := os.ReadFile(filepath.Join(s.DataDir, "member/wal/identity"))
-			return strings.Count(string(text), "=") == 9+len(cluster.Members)
+			return strings.Count(identityText(s), "=") == 9+len(cluster.Members)
 		}) {
 			t.Fatalf("%s has not recorded its peers", s.Name)
 		}

@@ -14,8 +14,6 @@ import (
 	"chorad.tests/api/harness"
 )
 
-const anyChange = "--strict-reconfig-check=false"
-
 func identityText(s *harness.Server) string {
 	text, _ := os.ReadFile(filepath.Join(s.DataDir, "member/wal/identity"))
 	return string(text)
@@ -41,7 +39,7 @@ func awaitDirectoryOf(t *testing.T, s *harness.Server, member uint64) {
 // are stopped afterwards.
 func loseFirstDirectory(t *testing.T, isLearner bool, witnesses int) (*harness.Cluster, uint64) {
 	t.Helper()
-	cluster := foundedCluster(t, autoRejoin, anyChange)
+	cluster := foundedCluster(t, autoRejoin, noReconfigCheckFlag)
 	added := cluster.Join("")
 	founders := cluster.Others(added)
 	putOnce(t, founders[0], "before")
