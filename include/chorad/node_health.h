@@ -30,9 +30,10 @@ enum node_availability {
 
 /* For how long, without a break, a member has been unable to feed its watches. */
 enum node_outage {
-    NODE_OUTAGE_SHORT,       /* or there is none */
-    NODE_OUTAGE_LEADER_LOST, /* 2.5 election timeouts; 4 after a leader's exit */
-    NODE_OUTAGE_LONG,        /* 20 election timeouts */
+    NODE_OUTAGE_SHORT, /* or there is none */
+    /* 2.5 election timeouts; 4 if it is leaderless and saw the leader exit. */
+    NODE_OUTAGE_LEADER_LOST,
+    NODE_OUTAGE_LONG, /* 20 election timeouts */
 };
 
 /* The strings are literals, or NULL if the fact does not hold. */
