@@ -26,6 +26,10 @@
  *   - A member stores a peer's entry durably before it accepts that peer's messages.
  *   Two foundings that both elected a leader each had a majority. The majorities share
  *   a member id, with different directory ids, so the two never merge.
+ *   - In a founded cluster, a voter stores the entry of a peer without data only while
+ *   it has a leader or reaches a majority, that peer included. It has then seen their
+ *   tables. A minority could otherwise record the second directory of an emptied
+ *   member, and split the voters into two halves that refuse each other.
  *   - A member with data takes a history id only from a peer whose table lists it. A
  *     cluster that has removed the member may have been recovered without its data.
  *
@@ -112,6 +116,10 @@ enum identity_verdict {
 enum identity_verdict identity_compare(const struct identity *own,
                                        const struct identity *peer,
                                        uint64_t *member);
+
+/* Whether both tables have a directory id for `member`, and these differ. */
+bool identity_differs_for(const struct identity *a, const struct identity *b,
+                          uint64_t member);
 
 /* Whether the two do not conflict, and share a history id or a directory id. */
 bool identity_is_related(const struct identity *a, const struct identity *b);

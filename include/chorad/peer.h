@@ -65,11 +65,12 @@ void peers_respond(struct peers_request *request, unsigned status,
 
 /* ---- the transport ------------------------------------------------------- */
 
-/* The node's decision about a process that presents a member's id. */
+/* The node's decision about a peer that presents a member's id. */
 enum peers_verdict {
     PEERS_ACCEPT,
-    PEERS_RETRY, /* not decided yet */
-    PEERS_COPY,  /* another process is that member */
+    PEERS_RETRY,    /* not decided yet */
+    PEERS_COPY,     /* another process is that member */
+    PEERS_CONFLICT, /* it belongs to another history */
 };
 
 struct peers_config {
@@ -129,10 +130,10 @@ struct peers_config {
     /* Reports that a member has opened a stream to this one. Optional. */
     void (*dialed)(void *arg);
     void (*snapshot_sent)(void *arg, uint64_t id, bool ok);
-    /* Returns whether to exchange Raft messages with a member that presented
+    /* Decides whether to exchange Raft messages with a member that presented
      * `identity` (see peers_set_identity; "" if it has none). Called before any
      * message of a request or stream is delivered. Optional. */
-    bool (*admit)(void *arg, uint64_t id, const char *identity);
+    enum peers_verdict (*admit)(void *arg, uint64_t id, const char *identity);
     /* Optional. Called after `admit` for a sender that has a process id. `at_url`: the
      * process has responded to a stream request at the member's URL, and must be accepted. */
     enum peers_verdict (*judge_process)(void *arg, uint64_t id,

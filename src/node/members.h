@@ -69,6 +69,8 @@ struct members {
     const char *wal_dir;            /* the file's directory */
     uint64_t conflict_log_ns;       /* when each warning may be logged again */
     uint64_t waiting_log_ns;
+    uint64_t deferral_log_ns;
+    struct raft_ids deferred_ids; /* new peers that wait to be recorded */
     /* For node/rejoin.h. */
     bool awaits_admission; /* trusts no peer's identity before the leader's */
     /* A peer knows another directory id for this member, or has another origin.
@@ -225,12 +227,12 @@ int members_begin_history(struct members *members, uint64_t term,
 
 /* ---- identity_check.c ---- */
 
-/* Implements the transport's `admit` callback: returns whether to accept
+/* Implements the transport's `admit` callback: decides whether to accept
  * messages from a peer with that identity. */
-bool members_admit_peer(struct members *members, uint64_t from,
-                        const char *text);
-/* The same, also while this member awaits its admission. True means that all of the
- * identity is on disk. */
+enum peers_verdict members_admit_peer(struct members *members, uint64_t from,
+                                      const char *text);
+/* Records the identity of the leader that admits this member. True means that it does
+ * not conflict, and that all of this member's identity is on disk. */
 bool members_record_peer(struct members *members, uint64_t from,
                          struct bytes text);
 /* Gives the current identity to the transport. */

@@ -130,7 +130,7 @@ func awaitFounded(t *testing.T, cluster *harness.Cluster) {
 	t.Helper()
 	for _, s := range cluster.Members {
 		if !harness.Eventually(harness.Patience(), func() bool {
-			return strings.Count(identityText(s), "=") == 9+len(cluster.Members)
+			return strings.Count(identityTextOf(s), "=") == 9+len(cluster.Members)
 		}) {
 			t.Fatalf("%s has not recorded its peers", s.Name)
 		}

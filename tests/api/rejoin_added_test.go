@@ -1,12 +1,11 @@
 package api
 
-// An added member loses its directory before it has received an entry. Only some of its peers
-// have seen that directory, and one of the others gives it the history id.
+// An added member loses a directory that only some of its peers have seen.
 
 import (
+	"context"
 	"fmt"
-	"os"
-	"path/filepath"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -14,32 +13,34 @@ import (
 	"chorad.tests/api/harness"
 )
 
-func identityText(s *harness.Server) string {
-	text, _ := os.ReadFile(filepath.Join(s.DataDir, "member/wal/identity"))
-	return string(text)
+const deferredLog = "a new member has to wait"
+
+func hasRecorded(s *harness.Server, id uint64) bool {
+	return strings.Contains(identityTextOf(s), fmt.Sprintf(" %x=", id))
 }
 
-func awaitHistoryID(t *testing.T, s *harness.Server) {
+// introduce starts a founder, and waits until it has recorded or deferred the added member.
+// That member starts second, because it needs the founder's member list.
+func introduce(t *testing.T, founder, added *harness.Server, id uint64) {
 	t.Helper()
-	harness.Await(t, "the history id of "+s.Name, func() bool {
-		text := identityText(s)
-		return text != "" && !strings.Contains(text, " history=0 ")
+	launchMembers(t, founder)
+	awaitCondition(t, founder, "it serves its member list", func() bool {
+		response, err := founder.HTTP(time.Second).Get(founder.PeerURL + "/members")
+		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+	})
+	if !added.Alive() {
+		if err := added.Launch(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	awaitCondition(t, founder, "it sees the added member", func() bool {
+		return hasRecorded(founder, id) || strings.Contains(founder.Log(), deferredLog)
 	})
 }
 
-func awaitDirectoryOf(t *testing.T, s *harness.Server, member uint64) {
+// addAndStop adds a member without starting it, and stops the founders.
+func addAndStop(t *testing.T, cluster *harness.Cluster, isLearner bool) (*harness.Server, uint64) {
 	t.Helper()
-	harness.Await(t, s.Name+" records the directory of the added member", func() bool {
-		return strings.Contains(identityText(s), fmt.Sprintf(" %x=", member))
-	})
-}
-
-// loseFirstDirectory adds a fourth member, lets the first `witnesses` founders record its
-// directory, and empties it. One founder runs at a time, so there is no leader. All members
-// are stopped afterwards.
-func loseFirstDirectory(t *testing.T, isLearner bool, witnesses int) (*harness.Cluster, uint64) {
-	t.Helper()
-	cluster := foundedCluster(t, autoRejoin, noReconfigCheckFlag)
 	added := cluster.Join("")
 	founders := cluster.Others(added)
 	putOnce(t, founders[0], "before")
@@ -59,25 +60,65 @@ func loseFirstDirectory(t *testing.T, isLearner bool, witnesses int) (*harness.C
 	for _, s := range founders {
 		s.Kill()
 	}
-	if err := added.Launch(); err != nil {
-		t.Fatal(err)
+	return added, response.Member.ID
+}
+
+// loseFirstDirectory adds a fourth member, which runs with the first two founders and is then
+// emptied. It leaves that member running with the third founder, which has not seen it before.
+func loseFirstDirectory(t *testing.T, isLearner bool, args ...string) (*harness.Cluster, uint64) {
+	t.Helper()
+	cluster := foundedCluster(t, append(args, noReconfigCheckFlag)...)
+	added, id := addAndStop(t, cluster, isLearner)
+	witnesses, unaware := cluster.Members[:2], cluster.Members[2]
+	for _, s := range witnesses {
+		introduce(t, s, added, id)
 	}
-	for _, s := range founders[:witnesses] {
-		launchMembers(t, s)
-		awaitDirectoryOf(t, s, response.Member.ID)
+	for _, s := range witnesses {
+		putDurably(t, s, "with the first directory")
+		awaitCondition(t, s, "it records the added member", func() bool { return hasRecorded(s, id) })
+	}
+	for _, s := range witnesses {
 		s.Kill()
 	}
 	emptyMembers(t, added)
-	return cluster, response.Member.ID
+	introduce(t, unaware, added, id)
+	awaitHistoryID(t, added)
+	return cluster, id
 }
 
-func TestRejoinWhenQuorumRefusesAddedMember(t *testing.T) {
+// If the third founder recorded the second directory, neither half would have a quorum.
+func TestEmptiedFourthVoterKeepsFoundersTogether(t *testing.T) {
 	t.Parallel()
-	cluster, id := loseFirstDirectory(t, true, 2)
-	witnesses, unaware, added := cluster.Members[:2], cluster.Members[2], cluster.Members[3]
-	launchMembers(t, unaware, added)
-	awaitHistoryID(t, added)
+	cluster, id := loseFirstDirectory(t, false)
+	founders := cluster.Members[:3]
+	launchMembers(t, founders[:2]...)
+	for _, s := range founders {
+		putOnce(t, s, "after")
+	}
+	if _, err := httpClient(t, founders[2]).MemberRemove(timeout(t), id); err != nil {
+		t.Fatal(err)
+	}
+}
 
+func TestEmptiedFourthVoterRejoinsOnlyWithQuorum(t *testing.T) {
+	t.Parallel()
+	cluster, id := loseFirstDirectory(t, false, autoRejoin)
+	added := cluster.Members[3]
+	launchMembers(t, cluster.Members[0])
+	awaitLogs(t, refusedHistory, added)
+	if added.WaitLog("restarting to rejoin", 2*time.Second) {
+		t.Fatalf("%s gave up its directory without a quorum", added.Name)
+	}
+
+	launchMembers(t, cluster.Members[1])
+	requireRejoined(t, cluster, "with the first directory", added)
+	requireMember(t, added, id, false)
+}
+
+func TestEmptiedLearnerRejoins(t *testing.T) {
+	t.Parallel()
+	cluster, id := loseFirstDirectory(t, true, autoRejoin)
+	witnesses, added := cluster.Members[:2], cluster.Members[3]
 	launchMembers(t, witnesses...)
 	awaitLogs(t, rejoinedLog, added)
 	ours, theirs := httpClient(t, added), httpClient(t, witnesses[0])
@@ -92,22 +133,70 @@ func TestRejoinWhenQuorumRefusesAddedMember(t *testing.T) {
 	requireMember(t, added, id, false)
 }
 
-// The other founders accept the second directory, and have no quorum without it.
-func TestNoRejoinWhenMinorityRefusesAddedMember(t *testing.T) {
+// The first directory has met one founder at a time, so it took part in no quorum.
+func TestEmptiedVoterThatMetNoQuorumKeepsItsID(t *testing.T) {
 	t.Parallel()
-	cluster, id := loseFirstDirectory(t, false, 1)
-	witness, unaware, added := cluster.Members[0], cluster.Members[1:3], cluster.Members[3]
-	launchMembers(t, unaware[0], added)
-	awaitHistoryID(t, added)
-	awaitDirectoryOf(t, unaware[0], id)
-
-	launchMembers(t, witness)
-	awaitLogs(t, "a member's data directory was lost or replaced", added)
-	if added.WaitLog("restarting to rejoin", 2*time.Second) {
-		t.Fatalf("%s gave up its directory without a quorum", added.Name)
+	cluster := foundedCluster(t, noReconfigCheckFlag)
+	added, id := addAndStop(t, cluster, false)
+	for _, s := range cluster.Members[:2] {
+		introduce(t, s, added, id)
+		s.Kill()
 	}
-	witness.Kill()
-	launchMembers(t, unaware[1])
+	emptyMembers(t, added)
+	introduce(t, cluster.Members[2], added, id)
+
+	launchMembers(t, cluster.Members[0])
 	putOnce(t, added, "after")
+	launchMembers(t, cluster.Members[1])
+	requireKey(t, cluster.Members[1], "after")
 	requireMember(t, added, id, true)
+}
+
+// The remaining founder reaches a majority of four only with both new members.
+func TestTwoNewVotersCompleteQuorum(t *testing.T) {
+	t.Parallel()
+	cluster := harness.StartCluster(t, harness.Options{Args: []string{noReconfigCheckFlag}}, three[:2]...)
+	awaitHistory(t, cluster)
+	first := cluster.Join("")
+	if _, err := httpClient(t, cluster.Members[0]).MemberAdd(timeout(t), []string{first.PeerURL}); err != nil {
+		t.Fatal(err)
+	}
+	second := cluster.Join("")
+	first.Cluster = second.Cluster
+	response, err := httpClient(t, cluster.Members[0]).MemberAdd(timeout(t), []string{second.PeerURL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	flushStore(t, httpClient(t, cluster.Members[0]).ActiveConnection())
+	cluster.Kill()
+
+	introduce(t, cluster.Members[0], second, response.Member.ID)
+	awaitLogs(t, deferredLog, cluster.Members[0])
+	if err := first.Launch(); err != nil {
+		t.Fatal(err)
+	}
+	putOnce(t, first, "after")
+}
+
+// With three voters, each founder can commit its own writes with one of the directories.
+func TestSidesOfEmptiedThirdVoterStayApart(t *testing.T) {
+	t.Parallel()
+	cluster := harness.StartCluster(t, harness.Options{Args: []string{noReconfigCheckFlag}}, three[:2]...)
+	added, id := addAndStop(t, cluster, false)
+	first, second := cluster.Members[0], cluster.Members[1]
+	introduce(t, first, added, id)
+	putDurably(t, first, "first side")
+	first.Kill()
+	emptyMembers(t, added)
+	introduce(t, second, added, id)
+	putDurably(t, second, "second side")
+	added.Kill()
+
+	launchMembers(t, first)
+	awaitLogs(t, refusedHistory, first)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	defer cancel()
+	if _, err := httpClient(t, second).Put(ctx, "merged", "yes"); err == nil {
+		t.Fatal("the two sides have formed a quorum")
+	}
 }

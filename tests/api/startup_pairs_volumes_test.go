@@ -30,14 +30,19 @@ func identityTextOf(s *harness.Server) string {
 	return string(text)
 }
 
+func awaitHistoryID(t *testing.T, s *harness.Server) {
+	t.Helper()
+	awaitCondition(t, s, "it saves its history ID", func() bool {
+		text := identityTextOf(s)
+		return strings.Contains(text, " history=") && !strings.Contains(text, " history=0 ")
+	})
+}
+
 // awaitHistory waits until each member has saved the history ID that the first leader chooses.
 func awaitHistory(t *testing.T, cluster *harness.Cluster) *harness.Cluster {
 	t.Helper()
 	for _, s := range cluster.Members {
-		awaitCondition(t, s, "it saves its history ID", func() bool {
-			text := identityTextOf(s)
-			return strings.Contains(text, " history=") && !strings.Contains(text, " history=0 ")
-		})
+		awaitHistoryID(t, s)
 	}
 	return cluster
 }

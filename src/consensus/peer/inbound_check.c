@@ -129,10 +129,14 @@ static bool check_sender(struct inbound *inbound)
 
 static bool check_identity(struct inbound *inbound)
 {
-    if (peers_admit(inbound->peers, inbound->sender, &inbound->reader))
-        return true;
-    inbound_refuse(inbound, 412, WIRE_HISTORY_MISMATCH);
-    return false;
+    enum peers_verdict verdict =
+        peers_admit(inbound->peers, inbound->sender, &inbound->reader);
+
+    if (verdict == PEERS_RETRY)
+        inbound_refuse(inbound, 503, WIRE_DEFERRED);
+    else if (verdict != PEERS_ACCEPT)
+        inbound_refuse(inbound, 412, WIRE_HISTORY_MISMATCH);
+    return verdict == PEERS_ACCEPT;
 }
 
 bool inbound_check_process(struct inbound *inbound)

@@ -98,6 +98,7 @@ struct stream_reader {
     size_t picked;       /* index of the dialed URL */
     uint64_t process_id; /* of the peer, while streaming; 0: it has none */
     unsigned undecided;  /* WIRE_UNDECIDED responses since the last stream */
+    enum peers_verdict verdict; /* of `admit`, on the current response */
     bool streaming;
     bool delivered;        /* a received_all call is due */
     uint64_t counted;      /* frames.message_bytes added to metrics */
@@ -256,8 +257,8 @@ struct peer *peers_find_member(const struct peers *peers, uint64_t id);
 /* ---- receive.c ----------------------------------------------------------- */
 
 /* Passes the identity in the head of a request or stream to the node's `admit`. */
-bool peers_admit(const struct peers *peers, uint64_t from,
-                 const struct http1_reader *head);
+enum peers_verdict peers_admit(const struct peers *peers, uint64_t from,
+                               const struct http1_reader *head);
 /* Passes the process id in such a head to the node's `judge_process`. */
 enum peers_verdict peers_judge_process(const struct peers *peers, uint64_t from,
                                        const struct http1_reader *head,

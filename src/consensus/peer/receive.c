@@ -65,11 +65,12 @@ void peers_notify_removed(struct peers *peers, uint64_t by, bool verified)
         peers->config.removal_verified(peers->config.arg);
 }
 
-bool peers_admit(const struct peers *peers, uint64_t from,
-                 const struct http1_reader *head)
+enum peers_verdict peers_admit(const struct peers *peers, uint64_t from,
+                               const struct http1_reader *head)
 {
-    return peers->config.admit == NULL ||
-           peers->config.admit(peers->config.arg, from,
+    if (peers->config.admit == NULL)
+        return PEERS_ACCEPT;
+    return peers->config.admit(peers->config.arg, from,
                                http1_value(head, WIRE_IDENTITY));
 }
 

@@ -67,6 +67,7 @@ static void clear_stream_reader(struct stream_reader *reader)
     http1_reader_close(&reader->reader);
     frame_reader_close(&reader->frames);
     reader->text.len = 0;
+    reader->verdict = PEERS_ACCEPT;
 }
 
 static void log_stream_reader_failure(struct stream_reader *reader,
@@ -175,7 +176,8 @@ static int on_stream_head(void *arg)
     reader->text.len = 0;
     if (reader->reader.parser.status_code != 200)
         return 0;
-    if (!peers_admit(peer->peers, peer->id, &reader->reader))
+    reader->verdict = peers_admit(peer->peers, peer->id, &reader->reader);
+    if (reader->verdict != PEERS_ACCEPT)
         return ERR_INVALID;
     (void)peers_judge_process(peer->peers, peer->id, &reader->reader, true);
     reader->process_id = wire_process_id(&reader->reader);
@@ -314,6 +316,14 @@ static void end_refused(struct stream_reader *reader, int err)
     dial_much_later(reader);
 }
 
+static const char *bad_response_reason(const struct stream_reader *reader)
+{
+    if (reader->verdict == PEERS_ACCEPT)
+        return "malformed response";
+    return reader->verdict == PEERS_RETRY ? WIRE_DEFERRED
+                                          : WIRE_HISTORY_MISMATCH;
+}
+
 static void on_stream_reader_data(void *arg, struct bytes in)
 {
     struct stream_reader *reader = arg;
@@ -328,7 +338,7 @@ static void on_stream_reader_data(void *arg, struct bytes in)
     if (err < 0 && reader->streaming)
         end_refused(reader, err);
     else if (err < 0)
-        fail_stream_reader(reader, "malformed response");
+        fail_stream_reader(reader, bad_response_reason(reader));
     else if (reader->reader.whole && reader->streaming)
         lose_stream_reader(reader, "stream closed by peer", true);
     else if (reader->reader.whole)

@@ -141,12 +141,11 @@ static bool save_identity_now(struct members *members)
 static void note_conflict(struct members *members, const struct identity *peer)
 {
     uint64_t self = members->domain->member_id;
-    uint64_t known = identity_directory(peer, self);
 
     metric_inc(members->metrics.identity_conflicts);
     /* Either the peer knows this member by another directory id, or this member
      * was founded empty while the peer's cluster runs from a restore. */
-    if ((known != 0 && known != identity_directory(&members->identity, self)) ||
+    if (identity_differs_for(&members->identity, peer, self) ||
         (members->identity.origin == 1 && members->identity.history == 0 &&
          peer->origin > 1 && peer->history != 0))
         members->refused_as_replaced = true;
@@ -159,48 +158,104 @@ static void note_conflict(struct members *members, const struct identity *peer)
              FIRST_CONTACT_NS);
 }
 
-static bool merge_identity(struct members *members, uint64_t from,
-                           struct bytes text)
+/* Parses a peer's identity. Returns false if it is malformed or conflicts. */
+static bool read_peer_identity(struct members *members, uint64_t from,
+                               struct bytes text, struct identity *peer)
 {
-    struct identity peer;
     uint64_t member;
 
-    if (identity_parse(text, &peer) < 0)
+    if (identity_parse(text, peer) < 0)
         return false;
-    if (identity_compare(&members->identity, &peer, &member) != IDENTITY_SAME) {
-        note_conflict(members, &peer);
-        if (log_rate_is_due(&members->conflict_log_ns, clock_mono_ns(),
-                            LOG_EVERY_NS))
-            log_conflict(members, from, &peer, member);
-        return false;
-    }
+    if (identity_compare(&members->identity, peer, &member) == IDENTITY_SAME)
+        return true;
+    note_conflict(members, peer);
+    if (log_rate_is_due(&members->conflict_log_ns, clock_mono_ns(),
+                        LOG_EVERY_NS))
+        log_conflict(members, from, peer, member);
+    return false;
+}
+
+static void merge_identity(struct members *members, uint64_t from,
+                           const struct identity *peer)
+{
     if (raft_ids_has(&members->remote.peer_ids, from) &&
-        learn_identity(members, &peer)) {
+        learn_identity(members, peer)) {
         members->identity_changed = true;
         members_publish_identity(members);
     }
-    return true;
+}
+
+/* Deferred peers count, because a majority may need several of them. */
+static bool reaches_majority(const struct members *members)
+{
+    const struct raft_ids *voters = &members->engine->conf.voters;
+    size_t reached = 0;
+
+    for (size_t i = 0; i < voters->count; i++)
+        reached +=
+            voters->ids[i] == members->domain->member_id ||
+            raft_ids_has(&members->deferred_ids, voters->ids[i]) ||
+            peers_active_since(members->remote.peers, voters->ids[i]) != 0;
+    return reached > voters->count / 2;
+}
+
+/* Returns whether a new peer has to wait until this member reaches a majority
+ * (chorad/identity.h). That delays no election, which needs a majority too. */
+static bool defer_new_peer(struct members *members, uint64_t from,
+                           const struct identity *peer)
+{
+    const struct engine *engine = members->engine;
+
+    if (members->identity.history != 0 && engine->leader == RAFT_NONE &&
+        raft_ids_has(&engine->conf.voters, members->domain->member_id) &&
+        raft_ids_has(&members->remote.peer_ids, from) &&
+        identity_directory(&members->identity, from) == 0 &&
+        !may_have_data(peer)) {
+        raft_ids_add(&members->deferred_ids, from);
+        if (!reaches_majority(members))
+            return true;
+    }
+    raft_ids_remove(&members->deferred_ids, from);
+    return false;
 }
 
 bool members_record_peer(struct members *members, uint64_t from,
                          struct bytes text)
 {
-    return merge_identity(members, from, text) && save_identity_now(members);
+    struct identity peer;
+
+    if (!read_peer_identity(members, from, text, &peer))
+        return false;
+    merge_identity(members, from, &peer);
+    return save_identity_now(members);
 }
 
-bool members_admit_peer(struct members *members, uint64_t from,
-                        const char *text)
+enum peers_verdict members_admit_peer(struct members *members, uint64_t from,
+                                      const char *text)
 {
+    struct identity peer;
+
     /* etcd and chorad 0.1 send no identity. A rejoining member that still waits
      * for the leader's identity needs no check, because it drops all Raft
      * messages until then. */
     if (text[0] == '\0' || members->awaits_admission)
-        return true;
-    if (!merge_identity(members, from, bytes_of_string(text)))
-        return false;
-    return identity_directory(&members->identity, from) == 0 ||
-           identity_directory(&members->saved_identity, from) != 0 ||
-           save_identity_now(members);
+        return PEERS_ACCEPT;
+    if (!read_peer_identity(members, from, bytes_of_string(text), &peer))
+        return PEERS_CONFLICT;
+    if (defer_new_peer(members, from, &peer)) {
+        if (log_rate_is_due(&members->deferral_log_ns, clock_mono_ns(),
+                            LOG_EVERY_NS))
+            log_warn("a new member has to wait, because too few voters are "
+                     "reachable for a quorum; start the other members",
+                     LOG_HEX("remote-peer-id", from));
+        return PEERS_RETRY;
+    }
+    merge_identity(members, from, &peer);
+    if (identity_directory(&members->identity, from) != 0 &&
+        identity_directory(&members->saved_identity, from) == 0 &&
+        !save_identity_now(members))
+        return PEERS_RETRY;
+    return PEERS_ACCEPT;
 }
 
 bool members_await_founders(const struct members *members)

@@ -135,4 +135,5 @@ void members_close(struct members *members)
     raft_ids_close(&members->remote.peer_ids);
     members_prune_processes(members);
     raft_ids_close(&members->leaving_ids);
+    raft_ids_close(&members->deferred_ids);
 }

@@ -103,7 +103,7 @@ static void on_snapshot_sent(void *arg, uint64_t id, bool ok)
     engine_pump(api->engine);
 }
 
-static bool on_admit(void *arg, uint64_t id, const char *identity)
+static enum peers_verdict on_admit(void *arg, uint64_t id, const char *identity)
 {
     const struct peer_api *api = arg;
 

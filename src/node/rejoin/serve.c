@@ -101,17 +101,6 @@ static bool has_other_history(const struct members *members, char *const *urls,
             caller.history != own->history);
 }
 
-/* Returns whether this member has recorded another directory id for `id` than
- * the caller presents. The member with that id has then run before. */
-static bool knows_other_directory(const struct members *members, uint64_t id,
-                                  const struct identity *caller)
-{
-    uint64_t known = identity_directory(&members->identity, id);
-    uint64_t presented = identity_directory(caller, id);
-
-    return known != 0 && presented != 0 && known != presented;
-}
-
 static unsigned offer_status(const struct members *members,
                              const struct cluster_member *joiner,
                              const struct identity *caller)
@@ -123,8 +112,9 @@ static unsigned offer_status(const struct members *members,
 
     if (seat == CLUSTER_SEAT_NONE)
         return CLUSTER_OFFER_NONE;
+    /* Another recorded directory shows that the member has run before. */
     if (seat == CLUSTER_SEAT_UNUSED &&
-        !knows_other_directory(members, joiner->id, caller))
+        !identity_differs_for(&members->identity, caller, joiner->id))
         return CLUSTER_OFFER_UNUSED;
     return members->engine->leader != RAFT_NONE && !members->damaged
                ? CLUSTER_OFFER_READY

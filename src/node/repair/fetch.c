@@ -252,17 +252,19 @@ static void on_repair_image(void *arg, struct peers_request *request,
 
 /* Unlike a running member, this one accepts only peers whose directory id it
  * already knows. */
-static bool admit_source(void *arg, uint64_t id, const char *text)
+static enum peers_verdict admit_source(void *arg, uint64_t id, const char *text)
 {
     const struct repair *repair = arg;
     const struct identity *own = &repair->target.identity;
     struct identity peer;
     uint64_t differing;
+    bool is_known =
+        identity_parse(bytes_of_string(text), &peer) == 0 &&
+        identity_directory(own, id) != 0 &&
+        identity_directory(own, id) == identity_directory(&peer, id) &&
+        identity_compare(own, &peer, &differing) == IDENTITY_SAME;
 
-    return identity_parse(bytes_of_string(text), &peer) == 0 &&
-           identity_directory(own, id) != 0 &&
-           identity_directory(own, id) == identity_directory(&peer, id) &&
-           identity_compare(own, &peer, &differing) == IDENTITY_SAME;
+    return is_known ? PEERS_ACCEPT : PEERS_CONFLICT;
 }
 
 static const char *ignore_message(void *arg, const struct raft_message *message)

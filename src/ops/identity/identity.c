@@ -60,14 +60,20 @@ static bool known_and_different(uint64_t a, uint64_t b)
     return a != 0 && b != 0 && a != b;
 }
 
+bool identity_differs_for(const struct identity *a, const struct identity *b,
+                          uint64_t member)
+{
+    return known_and_different(identity_directory(a, member),
+                               identity_directory(b, member));
+}
+
 enum identity_verdict identity_compare(const struct identity *own,
                                        const struct identity *peer,
                                        uint64_t *member)
 {
     for (size_t i = 0; i < own->n; i++) {
         *member = own->entries[i].member;
-        if (known_and_different(own->entries[i].directory,
-                                identity_directory(peer, *member)))
+        if (identity_differs_for(own, peer, *member))
             return IDENTITY_OTHER_DIRECTORY;
     }
     *member = 0;

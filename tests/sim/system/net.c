@@ -279,7 +279,7 @@ static bool admits(struct peers *to, const struct peers *from)
 {
     return to->config.cluster_id == from->config.cluster_id &&
            to->config.admit(to->config.arg, from->config.member_id,
-                            from->identity) &&
+                            from->identity) == PEERS_ACCEPT &&
            listens(to->life);
 }
 
