@@ -21,15 +21,16 @@
  *   differ, or if their tables differ for any member. Members that conflict exchange
  *   no messages. Otherwise each adds the other's entries to its table.
  *
+ *   A peer is new until it has an entry from a leader. A member that has a history id but
+ *   no leader defers an unknown new peer until it reaches a majority of the voters, whose
+ *   tables may show that the peer was emptied. A minority could otherwise record the second
+ *   directory, and split the voters into two halves that refuse each other.
+ *
  * Invariants
  *   - An entry never changes. It is dropped only when its member is removed.
  *   - A member stores a peer's entry durably before it accepts that peer's messages.
  *   Two foundings that both elected a leader each had a majority. The majorities share
  *   a member id, with different directory ids, so the two never merge.
- *   - In a founded cluster, a voter stores the entry of a peer without data only while
- *   it has a leader or reaches a majority, that peer included. It has then seen their
- *   tables. A minority could otherwise record the second directory of an emptied
- *   member, and split the voters into two halves that refuse each other.
  *   - A member with data takes a history id only from a peer whose table lists it. A
  *     cluster that has removed the member may have been recovered without its data.
  *
@@ -42,7 +43,7 @@
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
  * first=1, forced-history=1, maybe-copy=1, alone=1, lost=1, unchecked=1 and removed=1 are
  * present only while they are set, and so are parent, parent-index, backup-url, backup-history and
- * backup-encrypted=1.
+ * backup-encrypted=1. The file never has the field new=1.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
  * the WAL is on another volume. A restore writes one without entries there. */
@@ -88,6 +89,7 @@ struct identity {
     bool wal_lost; /* the WAL lacks something that this member acknowledged */
     /* No store showed how far the WAL must reach, and no leader has completed it since. */
     bool wal_unchecked;
+    bool is_new;  /* the Raft log has no entry from a leader */
     bool removed; /* this member has been removed from this history */
     size_t n;
     struct identity_entry entries[IDENTITY_MEMBERS_MAX];

@@ -71,6 +71,7 @@ struct members {
     uint64_t waiting_log_ns;
     uint64_t deferral_log_ns;
     struct raft_ids deferred_ids; /* new peers that wait to be recorded */
+    uint64_t deferred_ends_ns;
     /* For node/rejoin.h. */
     bool awaits_admission; /* trusts no peer's identity before the leader's */
     /* A peer knows another directory id for this member, or has another origin.

@@ -4,11 +4,14 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"chorad.tests/api/harness"
 )
@@ -176,6 +179,38 @@ func TestTwoNewVotersCompleteQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	putOnce(t, first, "after")
+}
+
+// The added member has the whole log of a store without keys, so it is not new. The founder that missed the
+// removal still counts four voters, and has to vote for it.
+func TestMemberOfEmptyStoreIsNotDeferred(t *testing.T) {
+	t.Parallel()
+	cluster := awaitHistory(t, foundedCluster(t, noReconfigCheckFlag))
+	added := cluster.Join("")
+	removed, lost, stale := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	client := httpClient(t, stale)
+	if _, err := client.MemberAdd(timeout(t), []string{added.PeerURL}); err != nil {
+		t.Fatal(err)
+	}
+	flushStore(t, client.ActiveConnection())
+	stale.Kill()
+	if err := added.Run(); err != nil {
+		t.Fatal(err)
+	}
+	status, err := httpClient(t, removed).Status(timeout(t), removed.ClientURL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	client = httpClient(t, added)
+	harness.Await(t, "the removal", func() bool {
+		_, err := client.MemberRemove(timeout(t), status.Header.MemberId)
+		return err == nil || errors.Is(err, rpctypes.ErrMemberNotFound)
+	})
+	removed.Kill()
+	lost.Kill()
+
+	launchMembers(t, stale)
+	putOnce(t, added, "after")
 }
 
 // With three voters, each founder can commit its own writes with one of the directories.

@@ -16,6 +16,14 @@
 /* Running members connect to a newly started member well within this time. */
 #define FIRST_CONTACT_NS (3 * NS_PER_S)
 
+/* A founding or a restore writes the entries of term 1. */
+static bool has_entry_from_leader(const struct raft *raft)
+{
+    uint64_t term;
+
+    return raft_term_at(raft, raft_last_index(raft), &term) == 0 && term > 1;
+}
+
 /* Returns whether the identity changed. */
 static bool refresh_identity(struct members *members)
 {
@@ -23,9 +31,12 @@ static bool refresh_identity(struct members *members)
     uint64_t revision = (uint64_t)mvcc_revision(members->domain->mvcc);
     uint64_t unapplied =
         raft_last_index(members->engine->raft) - members->engine->applied;
-    bool changed =
-        identity->revision != revision || identity->unapplied != unapplied;
+    bool is_new = !has_entry_from_leader(members->engine->raft);
+    bool changed = identity->revision != revision ||
+                   identity->unapplied != unapplied ||
+                   identity->is_new != is_new;
 
+    identity->is_new = is_new;
     identity->revision = revision;
     identity->unapplied = unapplied;
     /* The directory ids of removed members can be dropped, because such members
@@ -80,7 +91,8 @@ static char *conflict_remedy(const struct members *members, uint64_t member)
         "if a majority of the members kept their data, run `etcdctl member "
         "remove %" PRIx64 "`, empty the data directory of %s and add it again; "
         "otherwise stop all members and rebuild the cluster from the data to "
-        "keep with `chorad recover` or --force-new-cluster",
+        "keep with `chorad recover` or --force-new-cluster; also rebuild it if "
+        "both sides have accepted writes separately",
         member,
         member == members->domain->member_id ? "this member" : "that member");
 }
@@ -200,17 +212,21 @@ static bool reaches_majority(const struct members *members)
 }
 
 /* Returns whether a new peer has to wait until this member reaches a majority
- * (chorad/identity.h). That delays no election, which needs a majority too. */
+ * (chorad/identity.h). That delays no election: the peer cannot win one, and this
+ * member needs a majority to do so. */
 static bool defer_new_peer(struct members *members, uint64_t from,
                            const struct identity *peer)
 {
     const struct engine *engine = members->engine;
 
     if (members->identity.history != 0 && engine->leader == RAFT_NONE &&
-        raft_ids_has(&engine->conf.voters, members->domain->member_id) &&
         raft_ids_has(&members->remote.peer_ids, from) &&
-        identity_directory(&members->identity, from) == 0 &&
-        !may_have_data(peer)) {
+        identity_directory(&members->identity, from) == 0 && peer->is_new) {
+        /* The set is emptied regularly, so that stopped peers leave it. */
+        if (clock_mono_ns() >= members->deferred_ends_ns) {
+            raft_ids_close(&members->deferred_ids);
+            members->deferred_ends_ns = clock_mono_ns() + FIRST_CONTACT_NS;
+        }
         raft_ids_add(&members->deferred_ids, from);
         if (!reaches_majority(members))
             return true;

@@ -34,6 +34,8 @@ void identity_format(const struct identity *identity, struct buf *out)
         buf_printf(out, " lost=1");
     if (identity->wal_unchecked)
         buf_printf(out, " unchecked=1");
+    if (identity->is_new)
+        buf_printf(out, " new=1");
     if (identity->removed)
         buf_printf(out, " removed=1");
     for (size_t i = 0; i < identity->n; i++)
@@ -43,12 +45,14 @@ void identity_format(const struct identity *identity, struct buf *out)
 
 void identity_format_file(const struct identity *identity, struct buf *out)
 {
+    struct identity stored = *identity;
     struct buf body = {0};
 
+    stored.is_new = false;
     buf_printf(&body, "forced=%d ", identity->forced);
     if (identity->was_alone)
         buf_printf(&body, "alone=1 ");
-    identity_format(identity, &body);
+    identity_format(&stored, &body);
     buf_printf(&body, " ");
     checked_text_format(FILE_VERSION, bytes_of(body.data, body.len), out);
     buf_close(&body);
@@ -114,6 +118,7 @@ static int parse_identity_field(struct bytes field, struct identity *out)
                  : name_is(name, "maybe-copy")       ? &out->maybe_copy
                  : name_is(name, "lost")             ? &out->wal_lost
                  : name_is(name, "unchecked")        ? &out->wal_unchecked
+                 : name_is(name, "new")              ? &out->is_new
                  : name_is(name, "removed")          ? &out->removed
                                                      : NULL;
     uint64_t *target = name_is(name, "origin")           ? &out->origin

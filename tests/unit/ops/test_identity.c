@@ -121,6 +121,24 @@ static void test_every_bit_flip_in_the_file_is_noticed(void **state)
     buf_close(&file);
 }
 
+static void test_only_peers_learn_that_a_member_is_new(void **state)
+{
+    struct identity identity = parsed("origin=1 new=1 a=1");
+    struct identity read;
+    struct buf text = {0};
+
+    (void)state;
+    identity_format(&identity, &text);
+    assert_int_equal(identity_parse(bytes_of(text.data, text.len), &read), 0);
+    assert_true(read.is_new);
+    text.len = 0;
+    identity_format_file(&identity, &text);
+    assert_int_equal(identity_parse_file(bytes_of(text.data, text.len), &read),
+                     0);
+    assert_false(read.is_new);
+    buf_close(&text);
+}
+
 static void test_related_identities(void **state)
 {
     static const struct {
@@ -165,6 +183,7 @@ int main(void)
         cmocka_unit_test(test_conflicts),
         cmocka_unit_test(test_an_entry_never_changes),
         cmocka_unit_test(test_the_newest_history_id_wins),
+        cmocka_unit_test(test_only_peers_learn_that_a_member_is_new),
         cmocka_unit_test(test_related_identities),
         cmocka_unit_test(test_forced_history_proves_no_earlier_removal),
         cmocka_unit_test(test_malformed_text),
