@@ -21,10 +21,10 @@
  *   differ, or if their tables differ for any member. Members that conflict exchange
  *   no messages. Otherwise each adds the other's entries to its table.
  *
- *   A peer is new until it has an entry from a leader. A member that has a history id but
- *   no leader defers an unknown new peer until it reaches a majority of the voters, whose
- *   tables may show that the peer was emptied. A minority could otherwise record the second
- *   directory, and split the voters into two halves that refuse each other.
+ *   A peer is new until its Raft log has an entry from a leader. A member without a leader
+ *   defers an unknown new peer until it reaches a majority of the voters, whose tables may
+ *   show that the peer was emptied. A minority could otherwise record the second directory,
+ *   and split the voters into two halves that refuse each other.
  *
  * Invariants
  *   - An entry never changes. It is dropped only when its member is removed.

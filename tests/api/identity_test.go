@@ -36,7 +36,7 @@ func emptyMembers(t *testing.T, members ...*harness.Server) {
 func launchMembers(t *testing.T, members ...*harness.Server) {
 	t.Helper()
 	for _, s := range members {
-		if err := os.Truncate(s.LogPath, 0); err != nil {
+		if err := os.WriteFile(s.LogPath, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.Launch(); err != nil {

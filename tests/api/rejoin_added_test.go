@@ -32,9 +32,7 @@ func introduce(t *testing.T, founder, added *harness.Server, id uint64) {
 		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
 	})
 	if !added.Alive() {
-		if err := added.Launch(); err != nil {
-			t.Fatal(err)
-		}
+		launchMembers(t, added)
 	}
 	awaitCondition(t, founder, "it sees the added member", func() bool {
 		return hasRecorded(founder, id) || strings.Contains(founder.Log(), deferredLog)
@@ -136,6 +134,42 @@ func TestEmptiedLearnerRejoins(t *testing.T) {
 	requireMember(t, added, id, false)
 }
 
+// The fourth of four founders starts late, and runs without the third before it is emptied.
+func TestEmptiedLateFounderRejoins(t *testing.T) {
+	t.Parallel()
+	for _, hasRun := range []bool{false, true} {
+		t.Run(fmt.Sprint("third has run ", hasRun), func(t *testing.T) {
+			t.Parallel()
+			cluster := harness.NewCluster(t, harness.Options{Args: []string{autoRejoin}}, "", "", "", "")
+			witnesses, unaware, late := cluster.Members[:2], cluster.Members[2], cluster.Members[3]
+			launchMembers(t, witnesses...)
+			if hasRun {
+				launchMembers(t, unaware)
+				putDurably(t, unaware, "before")
+				awaitHistoryID(t, unaware)
+				unaware.Kill()
+			}
+			launchMembers(t, late)
+			putOnce(t, late, "with the first directory")
+			id := memberID(t, late)
+			for _, s := range witnesses {
+				awaitCondition(t, s, "it records the late founder", func() bool { return hasRecorded(s, id) })
+			}
+			for _, s := range witnesses {
+				s.Kill()
+			}
+			emptyMembers(t, late)
+			introduce(t, unaware, late, id)
+			if hasRun {
+				awaitHistoryID(t, late)
+			}
+
+			launchMembers(t, witnesses...)
+			requireRejoined(t, cluster, "with the first directory", late)
+		})
+	}
+}
+
 // The first directory has met one founder at a time, so it took part in no quorum.
 func TestEmptiedVoterThatMetNoQuorumKeepsItsID(t *testing.T) {
 	t.Parallel()
@@ -175,9 +209,7 @@ func TestTwoNewVotersCompleteQuorum(t *testing.T) {
 
 	introduce(t, cluster.Members[0], second, response.Member.ID)
 	awaitLogs(t, deferredLog, cluster.Members[0])
-	if err := first.Launch(); err != nil {
-		t.Fatal(err)
-	}
+	launchMembers(t, first)
 	putOnce(t, first, "after")
 }
 
@@ -197,13 +229,10 @@ func TestMemberOfEmptyStoreIsNotDeferred(t *testing.T) {
 	if err := added.Run(); err != nil {
 		t.Fatal(err)
 	}
-	status, err := httpClient(t, removed).Status(timeout(t), removed.ClientURL)
-	if err != nil {
-		t.Fatal(err)
-	}
+	id := memberID(t, removed)
 	client = httpClient(t, added)
 	harness.Await(t, "the removal", func() bool {
-		_, err := client.MemberRemove(timeout(t), status.Header.MemberId)
+		_, err := client.MemberRemove(timeout(t), id)
 		return err == nil || errors.Is(err, rpctypes.ErrMemberNotFound)
 	})
 	removed.Kill()

@@ -88,11 +88,12 @@ static char *conflict_remedy(const struct members *members, uint64_t member)
             "`chorad snapshot restore`, or use the same --history, "
             "--to-index and --bump-revision with `chorad backup restore`");
     return mem_printf(
-        "if a majority of the members kept their data, run `etcdctl member "
-        "remove %" PRIx64 "`, empty the data directory of %s and add it again; "
-        "otherwise stop all members and rebuild the cluster from the data to "
-        "keep with `chorad recover` or --force-new-cluster; also rebuild it if "
-        "both sides have accepted writes separately",
+        "if a majority of the members kept their data and the two sides have "
+        "not each accepted writes of their own, run `etcdctl member remove "
+        "%" PRIx64 "`, "
+        "empty the data directory of %s and add it again; otherwise stop all "
+        "members and rebuild the cluster from the data to keep with `chorad "
+        "recover` or --force-new-cluster",
         member,
         member == members->domain->member_id ? "this member" : "that member");
 }
@@ -212,14 +213,13 @@ static bool reaches_majority(const struct members *members)
 }
 
 /* Returns whether a new peer has to wait until this member reaches a majority
- * (chorad/identity.h). That delays no election: the peer cannot win one, and this
- * member needs a majority to do so. */
+ * (chorad/identity.h). An election needs a majority too. */
 static bool defer_new_peer(struct members *members, uint64_t from,
                            const struct identity *peer)
 {
     const struct engine *engine = members->engine;
 
-    if (members->identity.history != 0 && engine->leader == RAFT_NONE &&
+    if (engine->leader == RAFT_NONE &&
         raft_ids_has(&members->remote.peer_ids, from) &&
         identity_directory(&members->identity, from) == 0 && peer->is_new) {
         /* The set is emptied regularly, so that stopped peers leave it. */
@@ -259,7 +259,9 @@ enum peers_verdict members_admit_peer(struct members *members, uint64_t from,
     if (!read_peer_identity(members, from, bytes_of_string(text), &peer))
         return PEERS_CONFLICT;
     if (defer_new_peer(members, from, &peer)) {
-        if (log_rate_is_due(&members->deferral_log_ns, clock_mono_ns(),
+        /* A member that has just started may not know the voters yet. */
+        if (members->engine->conf.voters.count > 0 &&
+            log_rate_is_due(&members->deferral_log_ns, clock_mono_ns(),
                             LOG_EVERY_NS))
             log_warn("a new member has to wait, because too few voters are "
                      "reachable for a quorum; start the other members",

@@ -80,14 +80,14 @@ static bool is_only_voter(const struct members *members)
 
 /* A conflict between two histories is left to the operator. A member therefore
  * counts as replaced only if it has no history of its own, or if it started
- * empty and founded one alone. A member with an empty log has none, even if it
- * has adopted a history id from a peer. */
+ * empty and founded one alone. A member whose log is empty or holds only the
+ * founding entries has none, even if it has adopted a history id from a peer. */
 static enum startup_fact running_id(const struct members *members)
 {
     const struct identity *identity = &members->identity;
     bool has_none = raft_last_index(members->engine->raft) == 0 ||
-                    (identity->history == 0 &&
-                     (identity->origin == 0 || rejoin_log_is_new(members)));
+                    rejoin_log_is_new(members) ||
+                    (identity->history == 0 && identity->origin == 0);
     bool founded_alone = members->founded_beside && is_only_voter(members);
 
     if (members->removal != MEMBERS_NOT_REMOVED)
