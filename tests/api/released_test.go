@@ -22,7 +22,7 @@ var writeReleaseFlag = flag.String("write-release", "",
 	"commit whose fixtures the tests write, see testdata/releases/make")
 
 // newestRelease is the only release that is built outside the release tier.
-const newestRelease = "12da766f"
+const newestRelease = "eed1f383"
 
 // releases are the released commits that have a fixture, oldest first.
 var releases = []struct {
@@ -34,7 +34,7 @@ var releases = []struct {
 	{"36d8719", true, false},
 	{"27240440", true, false},
 	{"1726597b", true, true},
-	{"12da766f", true, true},
+	{"eed1f383", true, true},
 }
 
 var releaseBuild sync.Mutex
