@@ -200,6 +200,12 @@ void harm_mark(struct member *m, const char *how)
     m->wal_start = 0;
 }
 
+void harm_add_again(struct member *m)
+{
+    harm_mark(m, "is added again on its old volume");
+    published[m->slot] = false;
+}
+
 static void empty_as_operator(struct member *m)
 {
     harm_mark(m, "the operator empties its volumes");

@@ -37,6 +37,8 @@ bool harm_is_repairable(void);
 bool harm_allows_removal(const struct member *m);
 /* Notes that the member may be unable to continue under its id. */
 void harm_mark(struct member *m, const char *how);
+/* A removed member is added under a new id, which has not been published yet. */
+void harm_add_again(struct member *m);
 /* Inflicts one, if the cluster can bear it now. */
 void harm_strike(void);
 /* A rejoin has moved this member's data to lost/. The operator may move it back. */

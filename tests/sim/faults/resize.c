@@ -155,7 +155,7 @@ static struct member *choose_addition(void)
     for (unsigned i = 0; member_settings.resizable && i < MEMBER_SPARE_SLOT;
          i++)
         if (member_at(i)->removed) {
-            harm_mark(member_at(i), "is added again on its old volume");
+            harm_add_again(member_at(i));
             return member_at(i);
         }
     return member_free_slot();
