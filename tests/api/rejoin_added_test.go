@@ -242,6 +242,29 @@ func TestMemberOfEmptyStoreIsNotDeferred(t *testing.T) {
 	putOnce(t, added, "after")
 }
 
+// The cluster cannot tell from its member list that the added member has run.
+func TestUnpublishedMemberWithLostEntriesGetsOffer(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t, autoRejoin, noReconfigCheckFlag)
+	founder, added := cluster.Members[0], cluster.Join("")
+	putOnce(t, founder, "before")
+	response, err := httpClient(t, founder).MemberAddAsLearner(timeout(t), []string{added.PeerURL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for flag, want := range map[string]int{"": http.StatusConflict, "lost=1 ": http.StatusOK} {
+		body := fmt.Sprintf(`{"identity":"%s%x=1","id":%[2]d,"peerURLs":[%q]}`, flag, response.Member.ID, added.PeerURL)
+		awaitCondition(t, founder, fmt.Sprint("it responds with status ", want), func() bool {
+			request, err := http.NewRequest(http.MethodGet, founder.PeerURL+"/chorad/rejoin/offer", strings.NewReader(body))
+			if err != nil {
+				t.Fatal(err)
+			}
+			offer, err := founder.HTTP(time.Second).Do(request)
+			return err == nil && offer.Body.Close() == nil && offer.StatusCode == want
+		})
+	}
+}
+
 // With three voters, each founder can commit its own writes with one of the directories.
 func TestSidesOfEmptiedThirdVoterStayApart(t *testing.T) {
 	t.Parallel()

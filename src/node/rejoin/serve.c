@@ -112,8 +112,8 @@ static unsigned offer_status(const struct members *members,
 
     if (seat == CLUSTER_SEAT_NONE)
         return CLUSTER_OFFER_NONE;
-    /* Another recorded directory shows that the member has run before. */
-    if (seat == CLUSTER_SEAT_UNUSED &&
+    /* Lost entries, or another recorded directory, show that the member has run. */
+    if (seat == CLUSTER_SEAT_UNUSED && !caller->wal_lost &&
         !identity_differs_for(&members->identity, caller, joiner->id))
         return CLUSTER_OFFER_UNUSED;
     return members->engine->leader != RAFT_NONE && !members->damaged

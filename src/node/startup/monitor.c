@@ -328,7 +328,15 @@ static void act_on_decision(struct monitor *monitor,
 
     switch (row->action) {
     case ACTION_ASK:
-        ask_for_offers(monitor, facts);
+        /* A member whose WAL has lost all entries knows no peers. Startup asks
+         * those in the settings, and does not run on such a WAL. */
+        if (startup_is(facts, WAL_BEHIND) &&
+            startup->members->remote.peer_ids.count == 0) {
+            log_warn("restarting to ask the configured peers for a rejoin");
+            restart_member(monitor);
+        } else {
+            ask_for_offers(monitor, facts);
+        }
         break;
     case ACTION_WAIT:
         startup_log_wait(&monitor->wait_log_ns, row, "");
