@@ -213,7 +213,8 @@ static bool reaches_majority(const struct members *members)
 }
 
 /* Returns whether a new peer has to wait until this member reaches a majority
- * (chorad/identity.h). An election needs a majority too. */
+ * (chorad/identity.h). That delays an election only briefly, because an election
+ * needs a majority too. */
 static bool defer_new_peer(struct members *members, uint64_t from,
                            const struct identity *peer)
 {

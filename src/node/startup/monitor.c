@@ -329,7 +329,7 @@ static void act_on_decision(struct monitor *monitor,
     switch (row->action) {
     case ACTION_ASK:
         /* A member whose WAL has lost all entries knows no peers. Startup asks
-         * those in the settings, and does not run on such a WAL. */
+         * those in the settings, and never runs with lost=1, so this happens once. */
         if (startup_is(facts, WAL_BEHIND) &&
             startup->members->remote.peer_ids.count == 0) {
             log_warn("restarting to ask the configured peers for a rejoin");
