@@ -22,7 +22,7 @@ var writeReleaseFlag = flag.String("write-release", "",
 	"commit whose fixtures the tests write, see testdata/releases/make")
 
 // newestRelease is the only release that is built outside the release tier.
-const newestRelease = "eed1f383"
+const newestRelease = "138db0a8"
 
 // releases are the released commits that have a fixture, oldest first.
 var releases = []struct {
@@ -34,7 +34,7 @@ var releases = []struct {
 	{"36d8719", true, false},
 	{"27240440", true, false},
 	{"1726597b", true, true},
-	{"eed1f383", true, true},
+	{"138db0a8", true, true},
 }
 
 var releaseBuild sync.Mutex
