@@ -69,7 +69,7 @@ chorad_module(snapshot store bbolt base)
 
 chorad_group(state)
 chorad_module(lease store proto base)
-chorad_module(cluster store json base PkgConfig::OPENSSL)
+chorad_module(cluster store raft json base PkgConfig::OPENSSL)
 chorad_module(alarm store proto base)
 chorad_module(auth store json base PkgConfig::OPENSSL PkgConfig::CRYPT)
 chorad_module(request lease auth cluster raft codec)
@@ -100,7 +100,8 @@ chorad_module(replay backup_io filter domain snapshot data_dir DIR backup/replay
 # The engine drives Raft and reaches the other parts only through hooks; node connects
 # them.
 chorad_group(node)
-chorad_module(import data_dir quota_fit snapshot wal raft cluster alarm json)
+chorad_module(member_table data_dir request wal HEADERS node/member_table.h)
+chorad_module(import member_table identity quota_fit snapshot alarm)
 chorad_module(node_flow base DIR flow
   HEADERS chorad/batching.h chorad/write_limits.h chorad/write_rate.h)
 chorad_module(node_health raft DIR health HEADERS chorad/node_health.h node/health/report.h)
@@ -160,7 +161,7 @@ chorad_module(app config listener services routes console node peer tls json
 # One folder for each family of commands. tool has the table that dispatches to them.
 chorad_module(cli config client snapshot json managed
   HEADERS cmd/cli.h cmd/connection.h)
-chorad_module(offline cli config mvcc alarm cluster wal identity
+chorad_module(offline cli config mvcc alarm cluster wal identity import
   HEADERS cmd/offline.h cmd/restore.h)
 chorad_module(cmd_hashkv offline DIR hashkv HEADERS cmd/hashkv.h)
 chorad_module(cmd_defrag offline DIR defrag HEADERS cmd/defrag.h)

@@ -6,6 +6,7 @@
 
 #include "chorad/base/err.h"
 #include "chorad/base/mem.h"
+#include "chorad/raft.h"
 #include "chorad/store.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -158,7 +159,9 @@ struct cluster;
 
 /* Loads the membership from the store. It is empty for a new store. */
 int cluster_open(struct store *store, struct cluster **out, struct errmsg *msg);
-/* Loads a read-only membership from the reader's open transaction. */
+/* Returns an empty membership without a store. Its changes stay in memory. */
+struct cluster *cluster_new(void);
+/* Loads a membership without a store from the reader's open transaction. */
 int cluster_view(struct store_reader *reader, struct cluster **out,
                  struct errmsg *msg);
 void cluster_close(struct cluster *cluster);
@@ -181,9 +184,12 @@ struct cluster_change {
     struct bytes context; /* JSON; for a removal, none or CLUSTER_VACATE */
 };
 
+/* Returns the change of an entry that has exactly one. It borrows the context. */
+struct cluster_change cluster_change_of(const struct raft_conf_change *cc);
 /* Validates a change. ERR_INVALID: the context is not a valid member;
  * ERR_MEMBER_NOT_FOUND, also for a removed member; ERR_MEMBER_EXISTS,
- * ERR_PEER_URL_EXISTS, ERR_NOT_LEARNER, ERR_TOO_MANY_LEARNERS. */
+ * ERR_PEER_URL_EXISTS, ERR_NOT_LEARNER, ERR_TOO_MANY_LEARNERS. While the cluster version
+ * is 3.4 or 3.5, the limit of those versions, one learner, replaces `max_learners`. */
 int cluster_check(const struct cluster *cluster,
                   const struct cluster_change *change, size_t max_learners);
 /* Applies and stores a change that cluster_check has accepted. */
@@ -194,6 +200,9 @@ void cluster_apply(struct cluster *cluster,
  * Ignores an unknown id. */
 void cluster_set_attributes(struct cluster *cluster, uint64_t id,
                             const char *name, char *const *client_urls);
+/* Does the same for a request of the kind CLUSTER_V2_ATTRIBUTES. ERR_CORRUPT. */
+int cluster_set_v2_attributes(struct cluster *cluster,
+                              const struct cluster_v2 *request);
 
 /* Stores the cluster version, such as "3.7.0". */
 void cluster_set_version(struct cluster *cluster, const char *version);
@@ -206,12 +215,26 @@ void cluster_set_downgrade(struct cluster *cluster, const char *target);
  * Each member does this locally, without a Raft entry. */
 bool cluster_follow_version(struct cluster *cluster);
 
-/* Writes Raft's configuration to the meta bucket, as etcd does; the ids must be sorted.
- * chorad never reads it, because a database that etcd restores or sends may have
- * another cluster's configuration, or none. */
+/* Writes Raft's configuration to the meta bucket, as etcd does; the ids must be sorted. */
 void cluster_save_conf_state(struct cluster *cluster, const uint64_t *voters,
                              size_t n_voters, const uint64_t *learners,
                              size_t n_learners);
+/* Reads that record into a zeroed `conf`, which stays empty without one. etcd 3.4 does
+ * not write it, and a restore by etcd leaves that of the cluster that was backed up. */
+int cluster_load_conf_state(const struct cluster *cluster,
+                            struct raft_conf_state *conf, struct errmsg *msg);
+
+/* ---- corrections (node/member_table.h) ---- */
+
+/* Replaces the members, the removed ids and the version with those of `from`, and writes
+ * only the records that differ. It keeps what a v2 store cannot express: vacancies, and
+ * the name of a member that has not published its attributes. */
+void cluster_adopt(struct cluster *cluster, const struct cluster *from);
+/* Deletes the record of a member that Raft does not have. Unlike a removal, this does
+ * not record the id as removed. */
+void cluster_drop_member(struct cluster *cluster, uint64_t id);
+/* Clears the learner flag of an existing member. */
+void cluster_mark_voter(struct cluster *cluster, uint64_t id);
 
 /* ---- rejoining (node/rejoin.h) ---- */
 
@@ -291,8 +314,12 @@ bool cluster_is_removed(const struct cluster *cluster, uint64_t id);
 void cluster_conf_state(const struct cluster *cluster, uint64_t **voters,
                         size_t *n_voters, uint64_t **learners,
                         size_t *n_learners);
+/* Returns the same as one value, which the caller closes. */
+struct raft_conf_state cluster_raft_conf(const struct cluster *cluster);
 /* Returns the cluster version, or NULL until it is decided. */
 const char *cluster_version(const struct cluster *cluster);
+/* Returns the minor part of the cluster version, or 0 until it is decided. */
+int64_t cluster_minor_version(const struct cluster *cluster);
 /* Returns the storage version, or NULL if none is stored. */
 const char *cluster_storage_version(const struct cluster *cluster);
 /* Returns the target of the running downgrade, or NULL. */
@@ -308,6 +335,13 @@ bool cluster_may_promote(const struct cluster *cluster);
 /* Returns the membership as the JSON of etcd's v2 store, which a snapshot message
  * carries in addition to the database. The caller frees it. */
 char *cluster_v2_store(const struct cluster *cluster);
+/* Returns a snapshot with Raft's configuration, and that JSON as its data. */
+struct raft_snapshot *cluster_snapshot(const struct cluster *cluster,
+                                       uint64_t index, uint64_t term);
+/* Fills a membership from cluster_new with such JSON. Sets *has_keys if it also holds keys
+ * of the v2 API. ERR_CORRUPT. */
+int cluster_read_v2_store(struct cluster *cluster, struct bytes json,
+                          bool *has_keys, struct errmsg *msg);
 
 /* As the target of MoveLeader, lets the leader choose its successor. etcd and older chorad
  * members refuse it as an unknown member. The bytes are "chorad" and 2. */

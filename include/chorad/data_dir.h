@@ -9,13 +9,14 @@
  *     kv.damaged/          the store that the latest repair replaced
  *     kv.tmp/              the store that an import is building
  *     kv.old/              the store that an import has just replaced
+ *     kv.stale/            the store from before etcd ran here again; never deleted
  *     wal/                 the WAL (chorad/wal.h), unless --wal-dir is set
  *       identity           chorad/identity.h
- *     snap/                received snapshots, and etcd's .snap files
+ *     snap/                received snapshots, and .snap files with their members
  *       README             names the replacements for procedures that use snap/db
  *       db                 etcd's database (chorad/import.h)
  *       db.stale           the same, once etcd can no longer continue from it
- *     imported             the entry at which snap/db ends
+ *     imported             the state of snap/db at the import
  *     restored             the size of etcd's snapshot, from its restore to the first startup
  *     repair/              chorad/repair.h
  *       peers, pending, done, history
@@ -50,6 +51,7 @@
 #define DATA_STORE_DAMAGED DATA_STORE ".damaged"
 #define DATA_STORE_TMP DATA_STORE ".tmp"
 #define DATA_STORE_OLD DATA_STORE ".old"
+#define DATA_STORE_STALE DATA_STORE ".stale"
 #define DATA_WAL "member/wal"
 #define DATA_SNAP "member/snap"
 #define DATA_SNAP_README DATA_SNAP "/README"

@@ -4,7 +4,7 @@
  *   member/snap/db                 etcd's database ---+
  *   member/snap/<index>.snap.db    a snapshot from    +--> member/kv
  *                                  the leader      ---+
- *   member/snap/<term>-<index>.snap  the membership, for etcd up to 3.5
+ *   member/snap/<term>-<index>.snap  the members (node/member_table.h)
  *   member/wal                     continued without conversion
  *
  * The new store is built in a temporary directory and renamed once it is
@@ -27,9 +27,10 @@ struct import_config {
 };
 
 /* Imports a database if necessary. Call it at startup, before the store and the
- * WAL are opened. It imports in two cases:
+ * WAL are opened. It imports in three cases:
  *
  *   - There is an etcd database but no store.
+ *   - etcd has run in the directory since the import. The store becomes kv.stale.
  *   - The WAL begins after the store's last entry, and a snapshot from the
  *     leader or a newer etcd database covers the gap.
  *
@@ -40,9 +41,15 @@ struct import_config {
  * ERR_BUSY: etcd is running on the directory. ERR_CORRUPT: the files are damaged
  * or inconsistent. ERR_UNSUPPORTED: chorad cannot represent the data. ERR_NOSPC,
  * ERR_IO. ERR_NO_SPACE: the store would not fit the quota (chorad/quota_fit.h).
+ * ERR_INVALID: etcd's member table contradicts Raft's configuration.
  * ERR_EXISTS: member/snap/db is beside a store that did not come from it. An error before
  * the renames changes nothing. */
 int import_run(const struct import_config *config, struct errmsg *msg);
+
+/* Returns whether etcd has run in the directory since the import, so that the store is out
+ * of date whatever its index. `wal_dir` may be NULL for the default. False if the files
+ * cannot be read. */
+bool import_is_superseded(const char *data_dir, const char *wal_dir);
 
 struct cluster;
 

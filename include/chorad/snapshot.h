@@ -22,6 +22,8 @@ struct snapshot_info {
     uint64_t term; /* of that entry; 0 before etcd 3.5 */
     char version[SNAPSHOT_VERSION_MAX + 1]; /* storageVersion, or "" */
     uint64_t bytes;                         /* of the image */
+    /* The id of bbolt's last transaction; set only by snapshot_info_read. */
+    uint64_t txid;
     uint64_t
         used_bytes; /* about those of its used pages; set only by snapshot_build */
     bool by_chorad; /* snapshot_write made it; set only by snapshot_build */

@@ -139,6 +139,8 @@ struct wal_contents {
     size_t entry_count;
     /* The WAL ended in a torn write, which was discarded. */
     bool repaired;
+    /* The last record is a sync mark. etcd writes none, so chorad made the last write. */
+    bool ends_in_mark;
 };
 
 /* Frees the contents. A caller that took over an entry's reference must have zeroed

@@ -65,13 +65,17 @@ void database_close(struct database *db);
 
 /* ---- member/snap ---- */
 
-/* ERR_INVALID, with the remedy, if a database in `snap_dir` has applied entries after
- * `index`: etcd has run again, or the installation of a snapshot was interrupted.
- * `snap_dir` may be NULL. */
-int snap_dir_check_older(const char *snap_dir, uint64_t index,
-                         struct errmsg *msg);
+/* ERR_INVALID, with the remedy, if etcd has run since the import. `wal_dir` may be NULL
+ * for the default. */
+int snap_dir_check_imported(const char *snap_dir, const char *wal_dir,
+                            struct errmsg *msg);
+/* The same, or if a database in `snap_dir` has applied entries after `index`, as after an
+ * interrupted installation of a snapshot. `snap_dir` may be NULL. */
+int snap_dir_check_older(const char *snap_dir, const char *wal_dir,
+                         uint64_t index, struct errmsg *msg);
 /* Prints that error as a warning, and returns whether there was one. */
-bool snap_dir_warn_if_newer(const char *snap_dir, uint64_t index);
+bool snap_dir_warn_if_newer(const char *snap_dir, const char *wal_dir,
+                            uint64_t index);
 /* Returns `err`, the failure to open `path`. If that is member/snap/db in chorad's data
  * directory, `msg` names what to use instead. */
 int snap_dir_explain_missing(const char *path, int err, struct errmsg *msg);

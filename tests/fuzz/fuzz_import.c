@@ -2,32 +2,38 @@
  * entries of the log. The first byte says which of them the rest is. */
 #include "chorad/base/check.h"
 #include "chorad/base/crc32c.h"
+#include "chorad/base/log.h"
 #include "chorad/base/pb.h"
-#include "node/import/internal.h"
+#include "node/member_table/internal.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void read_store(struct bytes json)
+static void read_store(struct bytes json, const struct raft_conf_state *conf)
 {
-    struct membership m = {0};
+    struct table_evidence evidence = {.v2 = cluster_new(),
+                                      .conf = raft_conf_state_copy(conf)};
+    struct cluster *database = cluster_new();
     struct errmsg msg = {""};
-    int err = v2_store_read(json, &m, &msg);
+    bool has_keys;
+    int err = cluster_read_v2_store(evidence.v2, json, &has_keys, &msg);
 
+    if (err == 0)
+        err = table_resolve(database, &evidence, &msg);
     CHECK(err == 0 || msg.text[0] != '\0');
-    for (size_t i = 0; i < m.n; i++)
-        free(cluster_member_json(&m.members[i]));
-    membership_close(&m);
+    free(cluster_v2_store(database));
+    cluster_close(database);
+    table_evidence_close(&evidence);
 }
 
 static void read_file(struct bytes file)
 {
-    struct bytes v2;
-    uint64_t index;
-    uint64_t term;
+    struct raft_snapshot *snapshot;
 
-    if (snap_file_read(file, &index, &term, &v2) == 0)
-        read_store(v2);
+    if (snap_file_read(file, &snapshot) < 0)
+        return;
+    read_store(snap_v2_store(snapshot), &snapshot->conf_state);
+    raft_snapshot_unref(snapshot);
 }
 
 /* The envelope put right, so that what is in it is reached. */
@@ -43,7 +49,7 @@ static void read_inner(struct bytes inner)
 
 static void apply_entries(struct bytes in)
 {
-    struct membership m = {0};
+    struct table_evidence evidence = {.v2 = cluster_new()};
 
     while (in.len >= 2) {
         struct raft_entry entry = {
@@ -51,10 +57,10 @@ static void apply_entries(struct bytes in)
 
         if (entry.len > in.len - 2)
             entry.len = (uint32_t)(in.len - 2);
-        (void)membership_apply(&m, &entry);
+        (void)table_replay_entry(&evidence, &entry);
         in = bytes_of(in.data + 2 + entry.len, in.len - 2 - entry.len);
     }
-    membership_close(&m);
+    table_evidence_close(&evidence);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -63,6 +69,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (size == 0)
         return 0;
+    log_set_level(LOG_FATAL);
     rest = bytes_of(data + 1, size - 1);
     switch (data[0] % 4) {
     case 0:
@@ -72,7 +79,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         read_inner(rest);
         break;
     case 2:
-        read_store(rest);
+        read_store(rest, &(struct raft_conf_state){0});
         break;
     default:
         apply_entries(rest);

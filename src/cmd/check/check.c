@@ -182,9 +182,10 @@ int check_run(const struct options *options)
     if (!print_knows(options->write_out))
         return EXIT_BAD_USAGE;
     err = check_directory(&c, &msg);
-    is_superseded = err == 0 && c.is_store_sound &&
-                    snap_dir_warn_if_newer(
-                        data_path(c.place.data_dir, DATA_SNAP).text, c.applied);
+    is_superseded =
+        err == 0 && c.is_store_sound &&
+        snap_dir_warn_if_newer(data_path(c.place.data_dir, DATA_SNAP).text,
+                               c.place.wal_dir, c.applied);
     if (err == 0 && c.quiet)
         print_check_json(&c);
     else if (err == 0)

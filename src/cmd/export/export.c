@@ -211,6 +211,9 @@ int export_run(const struct options *options)
     if (err == 0 && (options->to == NULL || options->to[0] == '\0'))
         err = err_set(&msg, ERR_INVALID, "--to is required");
     if (err == 0)
+        err = snap_dir_check_imported(
+            data_path(e.place.data_dir, DATA_SNAP).text, e.place.wal_dir, &msg);
+    if (err == 0)
         err = wal_read(e.place.wal_dir,
                        &(struct wal_options){.tail_only = true}, &e.log, &msg);
     if (err == 0)

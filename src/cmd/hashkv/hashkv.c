@@ -27,7 +27,7 @@ static int hash_opened_store(struct store *store, const char *snap_dir,
     if (err < 0)
         return err;
     store_consistent_index(store, &index, &term);
-    (void)snap_dir_warn_if_newer(snap_dir, index);
+    (void)snap_dir_warn_if_newer(snap_dir, NULL, index);
     err = mvcc_hash_kv(mvcc, rev, out);
     if (err < 0)
         (void)err_set(msg, err, "%s", err_text(err));

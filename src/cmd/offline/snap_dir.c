@@ -4,6 +4,7 @@
 
 #include "chorad/base/file.h"
 #include "chorad/data_dir.h"
+#include "chorad/import.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -29,10 +30,10 @@ static uint64_t image_index(const char *path)
     return err == 0 ? info.index : 0;
 }
 
-int snap_dir_check_older(const char *snap_dir, uint64_t index,
-                         struct errmsg *msg)
+static int check_image_indexes(const char *snap_dir, uint64_t index,
+                               struct errmsg *msg)
 {
-    DIR *dir = snap_dir != NULL ? opendir(snap_dir) : NULL;
+    DIR *dir = opendir(snap_dir);
     const struct dirent *entry;
     uint64_t newest = index;
 
@@ -61,11 +62,35 @@ int snap_dir_check_older(const char *snap_dir, uint64_t index,
     return newest > index ? ERR_INVALID : 0;
 }
 
-bool snap_dir_warn_if_newer(const char *snap_dir, uint64_t index)
+int snap_dir_check_imported(const char *snap_dir, const char *wal_dir,
+                            struct errmsg *msg)
+{
+    if (!import_is_superseded(data_path(snap_dir, "../..").text, wal_dir))
+        return 0;
+    return err_set(msg, ERR_INVALID,
+                   "etcd has run in this directory since the import, so "
+                   "chorad's database is out of date and %s/db has the current "
+                   "data. Start chorad to import it again",
+                   snap_dir);
+}
+
+int snap_dir_check_older(const char *snap_dir, const char *wal_dir,
+                         uint64_t index, struct errmsg *msg)
+{
+    int err;
+
+    if (snap_dir == NULL)
+        return 0;
+    err = check_image_indexes(snap_dir, index, msg);
+    return err < 0 ? err : snap_dir_check_imported(snap_dir, wal_dir, msg);
+}
+
+bool snap_dir_warn_if_newer(const char *snap_dir, const char *wal_dir,
+                            uint64_t index)
 {
     struct errmsg msg = {""};
 
-    if (snap_dir_check_older(snap_dir, index, &msg) == 0)
+    if (snap_dir_check_older(snap_dir, wal_dir, index, &msg) == 0)
         return false;
     (void)fprintf(stderr, "Warning: %s\n", msg.text);
     return true;

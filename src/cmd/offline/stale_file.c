@@ -2,7 +2,9 @@
  * writes since the import. */
 #include "cmd/offline.h"
 
+#include "chorad/base/file.h"
 #include "chorad/data_dir.h"
+#include "chorad/import.h"
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -48,13 +50,23 @@ static bool is_store_newer(const char *data_dir, const struct bbolt_file *image)
     return index > info.index;
 }
 
+/* After a rollback, the abandoned store can have the higher index. */
+static bool is_current_etcd_database(const char *data_dir,
+                                     const struct bbolt_file *image)
+{
+    return file_is_same(image->file.name,
+                        data_path(data_dir, DATA_ETCD_DB).text) &&
+           import_is_superseded(data_dir, NULL);
+}
+
 int bbolt_file_check_current(const struct bbolt_file *image, struct errmsg *msg)
 {
     char *data_dir = realpath(image->file.name, NULL);
     int err = 0;
 
     if (data_dir != NULL && cut_to_data_dir(data_dir) &&
-        is_store_newer(data_dir, image))
+        is_store_newer(data_dir, image) &&
+        !is_current_etcd_database(data_dir, image))
         err = err_set(
             msg, ERR_INVALID,
             "%s is out of date: chorad keeps the current data in " DATA_STORE

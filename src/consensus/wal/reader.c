@@ -354,9 +354,10 @@ static void learn_salt(struct wal_reader *r, const struct wal_record *record,
 {
     struct wal_mark mark;
 
+    r->marked = size == WAL_MARK_BYTES && wal_mark_get(&mark, frame, r->offset);
     if (record->type == WAL_METADATA && r->offset < WAL_MARK_BYTES)
         r->salt = record->crc;
-    else if (size == WAL_MARK_BYTES && wal_mark_get(&mark, frame, r->offset))
+    else if (r->marked)
         r->salt = mark.salt;
 }
 

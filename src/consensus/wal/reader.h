@@ -37,6 +37,8 @@ struct wal_reader {
     uint32_t crc;
     /* The salt of the segment's sync marks. */
     uint32_t salt;
+    /* The last valid record is a sync mark. */
+    bool marked;
     /* The end of the last valid record. */
     uint64_t offset;
     /* The start of the record last returned. */

@@ -229,5 +229,6 @@ int wal_replay_run_segment(struct wal_replay_run *run,
     run->replay->crc = r->crc;
     run->replay->salt = r->salt;
     run->replay->torn = r->torn;
+    run->contents->ends_in_mark = r->marked;
     return 0;
 }

@@ -1,138 +1,22 @@
 /* Converts etcd's database to a store: copies its records, then writes the
- * membership, Raft's configuration, and the applied index and term. */
+ * member table, and the applied index and term. */
 #include "internal.h"
 
 #include "chorad/alarm.h"
 #include "chorad/base/log.h"
 #include "chorad/base/progress_meter.h"
 #include "chorad/quota_fit.h"
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "node/member_table.h"
 
 struct conversion {
     struct store *store;
+    const struct import_config *config;
     const struct wal_contents *log;
-    const struct membership *history;
-    uint64_t quota_bytes;
 };
 
 static int report_progress(void *arg, const struct snapshot_progress *at)
 {
     progress_meter_at(arg, at->done, at->total, at->records);
-    return 0;
-}
-
-static struct bytes text_bytes(const char *s)
-{
-    return bytes_of(s, strlen(s));
-}
-
-static int delete_meta(void *arg, struct bytes key, struct bytes value)
-{
-    (void)value;
-    store_delete(arg, STORE_MEMBERS, key);
-    return 0;
-}
-
-static int delete_removed(void *arg, struct bytes key, struct bytes value)
-{
-    (void)value;
-    store_delete(arg, STORE_MEMBERS_REMOVED, key);
-    return 0;
-}
-
-/* Writes the membership in etcd's format, which is also the one that the
- * cluster module reads. */
-static void store_members(struct store *store, const struct membership *m)
-{
-    char key[17];
-
-    for (size_t i = 0; i < m->n; i++) {
-        char *json = cluster_member_json(&m->members[i]);
-
-        (void)snprintf(key, sizeof(key), "%" PRIx64, m->members[i].id);
-        (void)store_put(store, STORE_MEMBERS, text_bytes(key),
-                        text_bytes(json));
-        free(json);
-    }
-    for (size_t i = 0; i < m->n_removed; i++) {
-        (void)snprintf(key, sizeof(key), "%" PRIx64, m->removed[i]);
-        (void)store_put(store, STORE_MEMBERS_REMOVED, text_bytes(key),
-                        text_bytes("removed"));
-    }
-    if (m->version != NULL)
-        (void)store_put(store, STORE_CLUSTER, text_bytes("clusterVersion"),
-                        text_bytes(m->version));
-}
-
-/* Deletes the database's members first, because after a restore they may be
- * those of the cluster that was backed up. */
-static int replace_members(struct conversion *c)
-{
-    /* Deleting while reading is safe: a deletion waits in the store's queue,
-     * and the reader sees the records as they were. */
-    int err = store_load(c->store, STORE_MEMBERS, delete_meta, c->store);
-
-    if (err == 0)
-        err = store_load(c->store, STORE_MEMBERS_REMOVED, delete_removed,
-                         c->store);
-    if (err == 0)
-        store_members(c->store, c->history);
-    return err;
-}
-
-static int compare_membership(const void *a, const void *b)
-{
-    const struct cluster_member *x = a;
-    const struct cluster_member *y = b;
-
-    return x->id < y->id ? -1 : x->id > y->id;
-}
-
-static void save_conf_state(struct cluster *cluster,
-                            const struct cluster_member *members, size_t n)
-{
-    uint64_t *voters = mem_alloc((n + 1) * sizeof(uint64_t));
-    uint64_t *learners = mem_alloc((n + 1) * sizeof(uint64_t));
-    size_t n_voters = 0;
-    size_t n_learners = 0;
-
-    for (size_t i = 0; i < n; i++) {
-        if (members[i].is_learner)
-            learners[n_learners++] = members[i].id;
-        else
-            voters[n_voters++] = members[i].id;
-    }
-    cluster_save_conf_state(cluster, voters, n_voters, learners, n_learners);
-    free(voters);
-    free(learners);
-}
-
-/* Derives Raft's configuration from the members (source: etcd 3.7, which does
- * not read its stored ConfState either). */
-static int put_conf_state(struct conversion *c, struct errmsg *msg)
-{
-    const struct membership *history = c->history;
-    const struct cluster_member *members;
-    struct cluster *cluster;
-    size_t n;
-    int err = cluster_open(c->store, &cluster, msg);
-
-    if (err < 0)
-        return err;
-    members = cluster_members(cluster, &n);
-    /* Sort the members by id, like those of a cluster that is read from the
-     * store. */
-    if (history != NULL) {
-        members = history->members;
-        n = history->n;
-        if (n > 1)
-            qsort(history->members, n, sizeof(members[0]), compare_membership);
-    }
-    save_conf_state(cluster, members, n);
-    cluster_close(cluster);
     return 0;
 }
 
@@ -173,7 +57,7 @@ static int check_converted_size(const struct conversion *c,
     uint64_t unapplied = 0;
     const struct wal_visit visit = {
         .after = info->index, .entry = add_entry_bytes, .arg = &unapplied};
-    struct quota_fit fit = {.quota_bytes = c->quota_bytes,
+    struct quota_fit fit = {.quota_bytes = c->config->quota_bytes,
                             .from_chorad = info->by_chorad};
     struct alarms *alarms;
     int err = wal_contents_visit(c->log, &visit, msg);
@@ -200,17 +84,15 @@ static int finish_conversion(struct conversion *c, const char *dir,
                              struct errmsg *msg)
 {
     struct store_config config = {.dir = dir};
+    struct member_table_directory directory = {.data_dir = c->config->data_dir,
+                                               .wal_dir = c->config->wal_dir,
+                                               .log = c->log,
+                                               .index = info->index};
     int err = store_open(&config, &c->store, msg);
 
     if (err < 0)
         return err;
-    err = put_conf_state(c, msg);
-    if (err == 0 && c->history != NULL) {
-        err = replace_members(c);
-        if (err < 0)
-            (void)err_set(msg, err, "%s: failed to write the membership: %s",
-                          dir, err_text(err));
-    }
+    err = member_table_import(c->store, &directory, msg);
     if (err == 0) {
         /* The mark comes last, because the store flushes only the writes before
          * a mark. Older versions of etcd do not store the term in the database.
@@ -227,13 +109,11 @@ static int finish_conversion(struct conversion *c, const char *dir,
     return err;
 }
 
-int import_convert(const struct database *db, const char *dir,
-                   const struct wal_contents *log,
-                   const struct membership *history, uint64_t quota_bytes,
-                   struct errmsg *msg)
+int import_convert(const struct import_config *config,
+                   const struct database *db, const char *dir,
+                   const struct wal_contents *log, struct errmsg *msg)
 {
-    struct conversion c = {
-        .log = log, .history = history, .quota_bytes = quota_bytes};
+    struct conversion c = {.config = config, .log = log};
     struct progress_meter meter;
     struct snapshot_build build = {
         .file = {db->fd, db->path},

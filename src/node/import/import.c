@@ -14,19 +14,13 @@ struct import {
     struct data_path kv;
     struct data_path tmp; /* where the store is built */
     struct data_path old; /* where a replaced store is moved */
+    bool has_log;         /* `log` has been read */
     struct wal_contents log;
     struct database db;
     struct leftover own; /* etcd's own database */
 };
 
 /* ---- reading the existing state ---- */
-
-struct found {
-    bool store;           /* a chorad store exists */
-    uint64_t store_index; /* its last applied entry */
-    bool own;             /* etcd's own database exists and may be imported */
-    bool received;        /* a snapshot from a leader exists */
-};
 
 /* Reads the store's last applied index. The pages with its keys are verified
  * later, when the member opens it. */
@@ -47,8 +41,11 @@ static int store_index(const char *dir, uint64_t *index, struct errmsg *msg)
 static int read_log(struct import *t, struct errmsg *msg)
 {
     bool exists;
-    int err = wal_exists(t->config->wal_dir, &exists, msg);
+    int err;
 
+    if (t->has_log)
+        return 0;
+    err = wal_exists(t->config->wal_dir, &exists, msg);
     if (err < 0)
         return err;
     if (!exists)
@@ -60,35 +57,14 @@ static int read_log(struct import *t, struct errmsg *msg)
     /* A killed process may have left WAL records unsynced. Sync them, so that a
      * power failure cannot remove a record that the import relies on. */
     err = wal_sync_stopped(t->config->wal_dir, msg);
-    return err < 0 ? err
-                   : wal_read(t->config->wal_dir,
-                              &(struct wal_options){.tail_only = true}, &t->log,
-                              msg);
+    if (err == 0)
+        err = wal_read(t->config->wal_dir,
+                       &(struct wal_options){.tail_only = true}, &t->log, msg);
+    t->has_log = err == 0;
+    return err;
 }
 
 /* ---- importing ---- */
-
-/* Sets *found to the membership from the .snap files and the WAL, or to NULL if
- * the database's own members have to be used. From etcd 3.6 on, those are
- * correct, unless an older version has restored the database. */
-static int find_history(struct import *t, struct membership *m,
-                        const struct membership **found, struct errmsg *msg)
-{
-    bool old = t->db.info.version[0] == '\0';
-    /* Up to 3.5, etcd kept the authoritative membership only in the v2 store,
-     * so earlier .snap files are tried too. For later versions, only the file
-     * at the start of the WAL is used. */
-    int err = import_history(t->config, &t->log, t->db.info.index, old, m, msg);
-
-    *found = err == 0 ? m : NULL;
-    if (err == ERR_UNSUPPORTED)
-        return err;
-    if (err < 0 && old)
-        log_warn("no snapshot file contains the membership; using the members "
-                 "in the database",
-                 LOG_STR("error", err_text(err)));
-    return 0;
-}
 
 /* Renames the new store into place. A crash between the two renames is
  * harmless, because the next startup finds no store and builds it again. */
@@ -101,19 +77,16 @@ static int move_in(struct import *t, struct errmsg *msg)
     return file_rename_durably(t->tmp.text, t->kv.text, msg);
 }
 
-static int import_database(struct import *t, uint64_t quota_bytes,
-                           struct errmsg *msg)
+/* Imports t->db. With `keeps_store`, the existing store is moved aside instead of
+ * being deleted. */
+static int import_database(struct import *t, const struct import_config *config,
+                           bool keeps_store, struct errmsg *msg)
 {
     const struct snapshot_info *info = &t->db.info;
-    struct membership members = {0};
-    const struct membership *history = NULL;
     uint64_t began = clock_mono_ns();
     /* Remove a store that a crash has left half built. The database must be
      * locked by now, or another process could still be building that store. */
     int err = file_remove_tree(t->tmp.text, msg);
-
-    if (err == 0)
-        err = find_history(t, &members, &history, msg);
 
     log_info(t->db.received
                  ? "importing a snapshot that etcd received from its leader"
@@ -122,19 +95,20 @@ static int import_database(struct import *t, uint64_t quota_bytes,
              LOG_U64("index", info->index),
              LOG_STR("storage-version", info->version));
     if (err == 0)
-        err = import_convert(&t->db, t->tmp.text, &t->log, history, quota_bytes,
-                             msg);
+        err = import_convert(config, &t->db, t->tmp.text, &t->log, msg);
+    /* The earlier store must be gone before the note, which would make it count
+     * as the current one. */
+    if (err == 0 && keeps_store)
+        err = set_store_aside(config, t->log.metadata.node_id, msg);
     /* Write the note before the store is in place. A startup that finds the
      * store without a note could refuse etcd's database as foreign
      * (leftover.c). */
     if (err == 0 && t->own.exists)
-        err =
-            import_note_write(t->config->data_dir,
-                              t->db.received ? t->own.info.index : info->index,
-                              t->own.file_bytes, msg);
+        err = import_note_write(config->data_dir,
+                                t->db.received ? &t->own.info : info,
+                                t->own.file_bytes, msg);
     if (err == 0)
         err = move_in(t, msg);
-    membership_close(&members);
     if (err < 0)
         (void)file_remove_tree(t->tmp.text, NULL);
     else
@@ -143,54 +117,7 @@ static int import_database(struct import *t, uint64_t quota_bytes,
     return err;
 }
 
-/* etcd has run here again, so its database is ahead of the store, which is
- * about to replay the same entries. A trial conversion shows whether the result
- * fits the quota. The existing store is kept, because nothing proves that
- * etcd's database has all of the store's data. Only a lack of quota or a locked
- * database therefore fails the startup. */
-static int check_continued_database(struct import *t, struct errmsg *msg)
-{
-    struct database db;
-    int err = import_db_open(&db, t->config, true, &t->log, msg);
-
-    if (err == 0) {
-        err = file_remove_tree(t->tmp.text, msg);
-        if (err == 0)
-            err = import_convert(&db, t->tmp.text, &t->log, NULL,
-                                 t->config->quota_bytes, msg);
-        (void)file_remove_tree(t->tmp.text, NULL);
-    }
-    import_db_close(&db);
-    if (err == 0 || err == ERR_NO_SPACE || err == ERR_BUSY)
-        return err;
-    log_warn("failed to check that etcd's data fits the quota",
-             LOG_STR("error", msg->text));
-    return 0;
-}
-
-/* Imports a database unless an existing store reaches the start of the WAL. A
- * store that ends earlier is unusable, and needs etcd's newer database or a
- * snapshot from a leader. */
-static int take_if_newer(struct import *t, const struct found *found,
-                         struct errmsg *msg)
-{
-    int err = read_log(t, msg);
-
-    if (err < 0)
-        return err;
-    if (found->store && found->own &&
-        t->own.info.index > wal_contents_last(&t->log))
-        return leftover_refuse(t->config->data_dir, msg);
-    if (found->store && found->store_index >= t->log.snapshot.index)
-        return found->own ? check_continued_database(t, msg) : 0;
-    err = import_db_open(&t->db, t->config, found->own, &t->log, msg);
-    if (err < 0)
-        return err;
-    /* A leader's snapshot that replaces an existing store is not checked
-     * against the quota (0), as in a running member. */
-    return import_database(
-        t, found->store && t->db.received ? 0 : t->config->quota_bytes, msg);
-}
+/* ---- without a store ---- */
 
 /* An etcd that exited before it created a WAL, for example because of a wrong
  * initial cluster, leaves an empty database. *unused is then set, and this
@@ -207,45 +134,91 @@ static int check_unused_database(const struct import_config *config,
     return import_db_unused(config, unused, msg);
 }
 
-/* Once a chorad store exists, etcd's database is outdated, unless etcd has run
- * on it again and has applied more entries. */
-static int inspect_directory(struct import *t, struct found *found,
-                             struct errmsg *msg)
+static int import_first(struct import *t, struct errmsg *msg)
 {
-    const struct import_config *config = t->config;
     bool unused = false;
-    int err = file_check_exists(t->kv.text, &found->store, msg);
+    int err =
+        t->own.exists ? check_unused_database(t->config, &unused, msg) : 0;
 
-    /* A lost store can be rebuilt from etcd's database and the WAL. */
-    if (err == 0 && !found->store)
-        import_reveal_database(config->data_dir);
+    if (err < 0 || unused || (!t->own.exists && !import_db_received(t->config)))
+        return err;
+    err = read_log(t, msg);
     if (err == 0)
-        err = leftover_read(config->data_dir, &t->own, msg);
+        err = import_db_open(&t->db, t->config, t->own.exists, &t->log, msg);
+    return err < 0 ? err : import_database(t, t->config, false, msg);
+}
+
+/* ---- beside a store ---- */
+
+/* The earlier store is only locked and not opened, because it may be damaged. */
+static int import_again(struct import *t, struct errmsg *msg)
+{
+    int lock = -1;
+    int err = store_lock(t->kv.text, &lock, msg);
+
+    if (err == 0)
+        err = import_db_open(&t->db, t->config, true, &t->log, msg);
+    if (err == 0)
+        err = import_database(t, t->config, true, msg);
+    if (lock >= 0)
+        (void)close(lock);
+    return err;
+}
+
+/* A store that ends before the start of the WAL is unusable, and needs a snapshot
+ * from the leader, or etcd's database if that is newer. */
+static int import_if_store_is_behind(struct import *t, struct errmsg *msg)
+{
+    struct import_config config = *t->config;
+    uint64_t index;
+    bool is_own_newer;
+    int err = store_index(t->kv.text, &index, msg);
+
     if (err < 0)
         return err;
-    found->own = t->own.exists;
-    found->received = import_db_received(config);
-    if (found->store && (found->own || found->received)) {
-        err = store_index(t->kv.text, &found->store_index, msg);
-        if (err == 0 && (leftover_is_foreign(&t->own) ||
-                         leftover_is_copied_back(config->data_dir, &t->own,
-                                                 found->store_index)))
-            return leftover_refuse(config->data_dir, msg);
-        found->own = t->own.info.index > found->store_index;
-    } else if (found->own) {
-        err = check_unused_database(config, &unused, msg);
-        found->own = !unused;
-    }
-    return err;
+    if (leftover_is_foreign(&t->own) ||
+        leftover_is_copied_back(config.data_dir, &t->own, index))
+        return leftover_refuse(config.data_dir, msg);
+    is_own_newer = t->own.info.index > index;
+    if (!is_own_newer && !import_db_received(&config))
+        return 0;
+    err = read_log(t, msg);
+    if (err == 0 && is_own_newer &&
+        t->own.info.index > wal_contents_last(&t->log))
+        return leftover_refuse(config.data_dir, msg);
+    if (err < 0 || index >= t->log.snapshot.index)
+        return err;
+    err = import_db_open(&t->db, &config, is_own_newer, &t->log, msg);
+    /* As in a running member, a leader's snapshot is not checked against the
+     * quota. */
+    if (t->db.received)
+        config.quota_bytes = 0;
+    return err < 0 ? err : import_database(t, &config, false, msg);
+}
+
+static int import_beside_store(struct import *t, struct errmsg *msg)
+{
+    int err = leftover_has_changed(&t->own) ? read_log(t, msg) : 0;
+
+    if (err < 0 || (!t->own.exists && !import_db_received(t->config)))
+        return err;
+    return etcd_has_returned(t->config->data_dir, &t->own, &t->log)
+               ? import_again(t, msg)
+               : import_if_store_is_behind(t, msg);
 }
 
 static int import_if_needed(struct import *t, struct errmsg *msg)
 {
-    struct found found = {.store = false};
-    int err = inspect_directory(t, &found, msg);
+    bool has_store;
+    int err = file_check_exists(t->kv.text, &has_store, msg);
 
-    if (err == 0 && (found.own || found.received))
-        err = take_if_newer(t, &found, msg);
+    /* A lost store can be rebuilt from etcd's database and the WAL. */
+    if (err == 0 && !has_store)
+        import_reveal_database(t->config->data_dir);
+    if (err == 0)
+        err = leftover_read(t->config->data_dir, &t->own, msg);
+    if (err == 0)
+        err = has_store ? import_beside_store(t, msg) : import_first(t, msg);
     if (err == 0 && t->db.path != NULL)
         err = leftover_read(t->config->data_dir, &t->own, msg);
     if (err == 0)

@@ -1,7 +1,7 @@
 /* Handles member/snap/db beside a store. The file is one of these:
  *
- *   etcd's own  It was imported, and etcd may have continued it since. It is kept
- *               (frozen.c) while etcd can reopen the directory, and then becomes db.stale.
+ *   etcd's own  It is kept (frozen.c) while etcd can reopen the directory, and then
+ *               becomes db.stale. If etcd does, it is imported again (etcd_return.c).
  *   empty       etcd and etcdutl create one if there is none. It is removed.
  *   foreign     A saved snapshot, or a database that is older than the imported one or,
  *               if there is none, than the store. An operator may have copied it there
@@ -70,6 +70,15 @@ int leftover_read(const char *data_dir, struct leftover *db, struct errmsg *msg)
     return 0;
 }
 
+/* etcd 3.4 raises the index only when it writes a key, but every version commits a
+ * transaction when it starts. */
+bool leftover_has_changed(const struct leftover *db)
+{
+    return db->exists && !db->is_empty &&
+           (!db->note.exists || db->note.index != db->info.index ||
+            (db->note.txid != 0 && db->note.txid != db->info.txid));
+}
+
 /* etcd never lowers its database's index, so a file that ends before the noted
  * index is not the imported one. */
 bool leftover_is_foreign(const struct leftover *db)
@@ -102,21 +111,26 @@ int leftover_refuse(const char *data_dir, struct errmsg *msg)
         data_dir);
 }
 
-/* Renames the database to db.stale, or to db.stale.N if that name is taken. */
+struct data_path unused_path(const char *data_dir, const char *name)
+{
+    struct data_path path = data_path(data_dir, name);
+
+    for (int i = 1; i < STALE_NAMES_MAX && file_exists(path.text); i++) {
+        char *numbered = mem_printf("%s.%d", name, i);
+
+        path = data_path(data_dir, numbered);
+        free(numbered);
+    }
+    return path;
+}
+
 static int rename_to_stale(const char *data_dir, const char *name,
                            struct errmsg *msg)
 {
     struct data_path from = data_path(data_dir, name);
-    struct data_path to = data_path(data_dir, DATA_ETCD_DB_STALE);
-    int err;
+    struct data_path to = unused_path(data_dir, DATA_ETCD_DB_STALE);
+    int err = file_rename_durably(from.text, to.text, msg);
 
-    for (int i = 1; i < STALE_NAMES_MAX && file_exists(to.text); i++) {
-        char *numbered = mem_printf(DATA_ETCD_DB_STALE ".%d", i);
-
-        to = data_path(data_dir, numbered);
-        free(numbered);
-    }
-    err = file_rename_durably(from.text, to.text, msg);
     if (err == 0)
         log_warn("renamed etcd's database, which is out of date; etcd can no "
                  "longer start from it",
@@ -158,9 +172,10 @@ void leftover_accept(const struct import_config *config,
     if (!db->is_readable)
         return;
     retire_superseded(config->data_dir);
-    if ((changed || db->note.file_bytes != db->file_bytes) &&
-        import_note_write(config->data_dir, db->info.index, db->file_bytes,
-                          &msg) < 0)
+    if ((changed || db->note.file_bytes != db->file_bytes ||
+         db->note.txid != db->info.txid) &&
+        import_note_write(config->data_dir, &db->info, db->file_bytes, &msg) <
+            0)
         log_warn("failed to record the state of etcd's database",
                  LOG_STR("error", msg.text));
     if (imported || changed ||

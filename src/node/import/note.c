@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 
 #define INDEX_PHRASE "up to entry "
+#define TXID_PHRASE " bytes, transaction "
 #define NOTE_BYTES_MAX 65536
 
 #define BACKUP_AND_EXPORT                                                      \
@@ -41,6 +42,8 @@ static const char imported_readme[] =
     "renames the database so that no backup job copies it. Stop chorad and\n"
     "rename it back before you start etcd:\n\n"
     "  mv member/snap/db.frozen member/snap/db\n\n"
+    "If chorad starts here after etcd has run again, it imports etcd's data\n"
+    "again, and keeps its earlier data in member/kv.stale.\n\n"
     "Later, chorad renames the database to db.stale. etcd then exits with an\n"
     "error such as \"failed to find database snapshot file\".\n";
 
@@ -69,7 +72,9 @@ static int read_note_file(const char *path, struct import_note *note,
     if (phrase != NULL) {
         note->exists = true;
         note->index = strtoull(phrase + strlen(INDEX_PHRASE), &rest, 10);
-        note->file_bytes = *rest == ',' ? strtoull(rest + 1, NULL, 10) : 0;
+        note->file_bytes = *rest == ',' ? strtoull(rest + 1, &rest, 10) : 0;
+        if (strncmp(rest, TXID_PHRASE, strlen(TXID_PHRASE)) == 0)
+            note->txid = strtoull(rest + strlen(TXID_PHRASE), NULL, 10);
     }
     buf_close(&text);
     return err == ERR_TOOBIG ? 0 : err;
@@ -97,13 +102,13 @@ static int write_note_file(const char *data_dir, const char *name, char *text,
     return err;
 }
 
-int import_note_write(const char *data_dir, uint64_t index, uint64_t file_bytes,
-                      struct errmsg *msg)
+int import_note_write(const char *data_dir, const struct snapshot_info *info,
+                      uint64_t file_bytes, struct errmsg *msg)
 {
     return write_note_file(data_dir, DATA_IMPORTED,
                            mem_printf("snap/db: " INDEX_PHRASE "%" PRIu64
-                                      ", %" PRIu64 " bytes\n",
-                                      index, file_bytes),
+                                      ", %" PRIu64 TXID_PHRASE "%" PRIu64 "\n",
+                                      info->index, file_bytes, info->txid),
                            msg);
 }
 

@@ -142,6 +142,19 @@ void members_propose_change(struct members *members, struct node_change *change,
     engine_pump(members->engine);
 }
 
+/* Older releases of etcd take the learner flag from the context of an update. Without
+ * the flag, they would list a learner as a voter, and refuse its promotion. */
+static char *update_context(const struct members *members,
+                            const struct cluster_member *update)
+{
+    const struct cluster_member *listed =
+        cluster_find(members->domain->cluster, update->id);
+    struct cluster_member member = *update;
+
+    member.is_learner = listed != NULL && listed->is_learner;
+    return cluster_member_json(&member);
+}
+
 void members_change(struct members *members, struct node_change *change)
 {
     int err = 0;
@@ -173,7 +186,7 @@ void members_change(struct members *members, struct node_change *change)
         break;
     case NODE_UPDATE_MEMBER:
         members_propose_change(members, change, CLUSTER_UPDATE,
-                               cluster_member_json(change->member));
+                               update_context(members, change->member));
         break;
     case NODE_PROMOTE_MEMBER:
         members_promote(members, change);
@@ -208,11 +221,7 @@ static void change_peers(struct members *members,
 static int change_configuration(struct members *members,
                                 const struct raft_conf_change *cc)
 {
-    struct cluster_change change = {
-        .type = (enum cluster_change_type)cc->changes[0].type,
-        .id = cc->changes[0].node_id,
-        .context = cc->context,
-    };
+    struct cluster_change change = cluster_change_of(cc);
     struct raft_conf_state conf = {0};
     int err = cluster_check(members->domain->cluster, &change,
                             members->config->max_learners);

@@ -7,6 +7,7 @@
 #include "chorad/base/rare.h"
 #include "chorad/data_dir.h"
 #include "chorad/snapshot.h"
+#include "node/member_table.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -161,9 +162,7 @@ static int verify_replacement(struct replacement *r, struct errmsg *msg)
         cluster_find(built.cluster, r->target->log.metadata.node_id) == NULL)
         err = err_set(msg, ERR_INVALID, "the image does not list this member");
     if (err == 0)
-        cluster_conf_state(built.cluster, &r->conf.voters.ids,
-                           &r->conf.voters.count, &r->conf.learners.ids,
-                           &r->conf.learners.count);
+        r->conf = cluster_raft_conf(built.cluster);
     domain_close(&built);
     domain_close(&settings);
     return err;
@@ -256,6 +255,8 @@ int repair_replace_store(struct repair_target *target,
     r.built = snapshotter_install_dir(r.current.text);
     err = build_replacement(&r, path, msg);
     (void)file_remove_tree(path, NULL);
+    if (err == 0)
+        err = member_table_receive(r.built, message->snapshot, msg);
     if (err == 0)
         err = verify_replacement(&r, msg);
     err = err == 0 ? commit_replacement(&r, message, msg) : ERR_AGAIN;

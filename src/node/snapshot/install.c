@@ -2,15 +2,17 @@
  *
  * The image arrives in member/snap/tmp*. These steps follow:
  *
- *   worker  Builds a second store from the image, and loads its state. If that
- *           fails, the sender gets an error and nothing has changed.
- *   worker  Renames the image to member/snap/<index>.snap.db.
+ *   worker  Builds a second store from the image, gives it the sender's member
+ *           table, and loads its state. If that fails, the sender gets an error
+ *           and nothing has changed.
+ *   worker  Writes that table to member/snap/<term>-<index>.snap, and renames the
+ *           image to member/snap/<index>.snap.db.
  *   loop    Passes the message to Raft, and drops the image if Raft ignores it.
- *   loop    Submits the snapshot record to the WAL. A restart then needs the
- *           image.
+ *   loop    Submits the snapshot record to the WAL. A restart then needs
+ *           both files.
  *   worker  Renames the new store's file over the current one.
  *   loop    Switches readers and watchers to the new state.
- *   worker  Closes the old state and removes the image.
+ *   worker  Closes the old state and removes both files.
  *
  * From the record until the end of the installation, Raft holds back committed
  * entries, so nothing is applied. After a crash in between, startup finds either
@@ -24,6 +26,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
 #include "chorad/snapshot.h"
+#include "node/member_table.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -45,6 +48,7 @@ struct install {
     struct node_work work;
     char *received; /* the image's temporary path; NULL after the rename */
     char *image;    /* the image's final path */
+    char *table;    /* the path of the .snap file */
     char *dir;
     bool wanted; /* Raft has accepted it, so a restart may need the image */
     bool done;   /* the store is replaced; the image is no longer needed */
@@ -55,6 +59,12 @@ struct install {
     struct snapshot_info info;
     struct domain made; /* built from the image; the old state after the swap */
 };
+
+static struct wal_position install_position(const struct install *in)
+{
+    return (struct wal_position){.index = in->snapshot->index,
+                                 .term = in->snapshot->term};
+}
 
 /* ---- on a worker: building and replacing the store ---- */
 
@@ -108,6 +118,11 @@ static int check_self_in_image(struct install *in)
 
 static int place_image(struct install *in)
 {
+    int err = member_table_write_snap(in->table, install_position(in),
+                                      in->made.cluster, &in->msg);
+
+    if (err < 0)
+        return err;
     if (rename(in->received, in->image) != 0)
         return err_errno(&in->msg, errno, "rename %s", in->received);
     free(in->received);
@@ -120,6 +135,8 @@ static void prepare_install(struct node_work *work)
     struct install *in = container_of(work, struct install, work);
 
     in->err = build_from_image(in);
+    if (in->err == 0)
+        in->err = member_table_receive(in->dir, in->snapshot, &in->msg);
     if (in->err == 0)
         in->err = domain_open_aside(&in->made, in->snapshotter->domain, in->dir,
                                     &in->msg);
@@ -139,17 +156,24 @@ static void replace_store(struct node_work *work)
 
 /* ---- cleanup ---- */
 
+static int remove_received_files(struct install *in, struct errmsg *msg)
+{
+    const char *image = in->received != NULL ? in->received : in->image;
+    int err =
+        file_remove_slowly(image, &in->snapshotter->engine->stop_works, msg);
+
+    return err < 0 || in->table == NULL ? err
+                                        : file_remove_tree(in->table, msg);
+}
+
 static void close_install(struct node_work *work)
 {
     struct install *in = container_of(work, struct install, work);
-    const char *image = in->received != NULL ? in->received : in->image;
     struct errmsg msg;
 
     domain_close(&in->made);
     if ((in->dir != NULL && file_remove_tree(in->dir, &msg) < 0) ||
-        ((!in->wanted || in->done) &&
-         file_remove_slowly(image, &in->snapshotter->engine->stop_works, &msg) <
-             0))
+        ((!in->wanted || in->done) && remove_received_files(in, &msg) < 0))
         log_warn("failed to remove the temporary files of a snapshot",
                  LOG_STR("error", msg.text));
 }
@@ -160,6 +184,7 @@ static void free_install(struct install *in)
     raft_snapshot_unref(in->snapshot);
     free(in->received);
     free(in->image);
+    free(in->table);
     free(in->dir);
     free(in);
 }
@@ -269,6 +294,7 @@ static void start_install(struct snapshotter *snapshotter,
     in->received = mem_strdup(path);
     in->image = mem_printf("%s/%016" PRIx64 ".snap.db", snapshotter->dir,
                            in->snapshot->index);
+    in->table = member_table_snap_path(snapshotter->dir, install_position(in));
     in->dir = snapshotter_install_dir(snapshotter->domain->dir);
     in->began_ns = clock_mono_ns();
     in->work.queue = NODE_QUEUE_INSTALL;

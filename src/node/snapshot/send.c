@@ -75,34 +75,19 @@ struct image {
     struct errmsg *msg;
 };
 
-static struct shared *shared_text(char *text)
-{
-    size_t len = strlen(text);
-    struct shared *s = shared_new(len);
-
-    memcpy(s->data, text, len);
-    free(text);
-    return s;
-}
-
 /* Passes the image's index, term and configuration to the loop. They come from
  * the same read transaction as the image. */
 static int on_image_begin(void *arg, const struct snapshot_info *info)
 {
     struct image *image = arg;
     struct snapshot_send *s = image->send;
-    struct raft_conf_state conf = {0};
     struct cluster *cluster;
     int err = cluster_view(image->reader, &cluster, image->msg);
 
     if (err < 0)
         return err;
-    cluster_conf_state(cluster, &conf.voters.ids, &conf.voters.count,
-                       &conf.learners.ids, &conf.learners.count);
-    s->snapshot = raft_snapshot_new(info->index, info->term, &conf,
-                                    shared_text(cluster_v2_store(cluster)));
+    s->snapshot = cluster_snapshot(cluster, info->index, info->term);
     s->image_bytes = info->bytes;
-    raft_conf_state_close(&conf);
     cluster_close(cluster);
     engine_run(s->snapshotter->engine, &s->begin);
     return 0;

@@ -3,6 +3,7 @@
 #include "internal.h"
 
 #include "chorad/base/log.h"
+#include "node/member_table.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -64,6 +65,26 @@ static int check_cluster_version(const struct domain *domain,
                    CLUSTER_API_VERSION, version);
 }
 
+/* Raft's configuration is derived from the member table, so a wrong table would
+ * count the wrong voters. */
+static int check_member_table(const struct boot *boot, struct errmsg *msg)
+{
+    const struct domain *domain = boot->startup->domain;
+    uint64_t writes = store_seq(domain->store);
+    int err =
+        member_table_check(domain->cluster, &boot->log, boot->applied, msg);
+
+    if (store_seq(domain->store) != writes)
+        store_mark(domain->store, boot->applied, boot->applied_term);
+    return err != ERR_INVALID
+               ? err
+               : err_set(msg, err,
+                         "%.200s. Replace this member. If no other member has "
+                         "the data, save it with `chorad snapshot restore "
+                         "--skip-hash-check DATA_DIR --data-dir NEW_DIR`",
+                         msg->text);
+}
+
 /* Records whether --force-new-cluster is set but ignored by this startup. This
  * happens before Raft opens, so that a flag that stays in the settings never
  * takes effect later.
@@ -92,16 +113,13 @@ static int load_member(struct boot *boot, enum startup_action action,
                        struct errmsg *msg)
 {
     struct startup *startup = boot->startup;
-    struct raft_conf_state *conf = &startup->engine->conf;
     uint64_t id = boot->log.metadata.node_id;
     int err = 0;
 
     startup->engine->config.member_id = id;
     startup->domain->member_id = id;
     startup->domain->cluster_id = boot->log.metadata.cluster_id;
-    cluster_conf_state(startup->domain->cluster, &conf->voters.ids,
-                       &conf->voters.count, &conf->learners.ids,
-                       &conf->learners.count);
+    startup->engine->conf = cluster_raft_conf(startup->domain->cluster);
     if (action == ACTION_REJOIN)
         err = rejoin_activate(startup->rejoin, id, msg);
     /* A lost store is rebuilt from the WAL, so no store shows whether the WAL
@@ -203,6 +221,8 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
     struct startup *startup = boot->startup;
     int err = check_cluster_version(startup->domain, msg);
 
+    if (err == 0 && action == ACTION_RUN)
+        err = check_member_table(boot, msg);
     if (err == 0 && boot->start->self != 0)
         err = create_wal(boot, msg);
     if (err == 0)

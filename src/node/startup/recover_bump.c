@@ -7,19 +7,11 @@
 
 #include <inttypes.h>
 
-/* The caller closes `conf`. */
-static void read_stored_conf(const struct domain *domain,
-                             struct raft_conf_state *conf)
-{
-    cluster_conf_state(domain->cluster, &conf->voters.ids, &conf->voters.count,
-                       &conf->learners.ids, &conf->learners.count);
-}
-
 static int apply_change_without_raft(const struct startup *startup,
                                      const struct raft_entry *entry)
 {
     const struct domain *domain = startup->domain;
-    struct raft_conf_state conf = {0};
+    struct raft_conf_state conf;
     struct raft_conf_change cc;
     struct cluster_change change;
     int err =
@@ -27,15 +19,11 @@ static int apply_change_without_raft(const struct startup *startup,
 
     if (err < 0 || !cc.v1 || cc.change_count != 1)
         return err < 0 ? err : ERR_UNSUPPORTED;
-    change = (struct cluster_change){
-        .type = (enum cluster_change_type)cc.changes[0].type,
-        .id = cc.changes[0].node_id,
-        .context = cc.context,
-    };
+    change = cluster_change_of(&cc);
     if (cluster_check(domain->cluster, &change,
                       startup->config->max_learners) == 0)
         cluster_apply(domain->cluster, &change);
-    read_stored_conf(domain, &conf);
+    conf = cluster_raft_conf(domain->cluster);
     cluster_save_conf_state(domain->cluster, conf.voters.ids, conf.voters.count,
                             conf.learners.ids, conf.learners.count);
     raft_conf_state_close(&conf);
@@ -88,11 +76,11 @@ static int apply_whole_log(struct startup *startup,
 static int record_snapshot_at(struct startup *startup, struct wal_position last,
                               struct errmsg *msg)
 {
-    struct raft_conf_state conf = {0};
+    struct raft_conf_state conf;
     struct raft_snapshot *snapshot;
     int err;
 
-    read_stored_conf(startup->domain, &conf);
+    conf = cluster_raft_conf(startup->domain->cluster);
     snapshot = raft_snapshot_new(last.index, last.term, &conf, NULL);
     err = wal_append(startup->engine->wal,
                      &(struct wal_batch){.snapshot = snapshot}, msg);

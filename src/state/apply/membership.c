@@ -61,19 +61,6 @@ static char *text_in(struct arena *arena, struct bytes b)
     return text;
 }
 
-static int apply_v2_attributes(struct apply *apply, const struct cluster_v2 *v2)
-{
-    struct cluster_member member = {0};
-    int err = cluster_member_read(v2->value, &member);
-
-    if (err == 0)
-        cluster_set_attributes(apply->config.cluster, v2->id,
-                               member.name != NULL ? member.name : "",
-                               member.client_urls);
-    cluster_member_close(&member);
-    return err < 0 ? ERR_CORRUPT : 0;
-}
-
 /* The v2 API is not served. Only its requests that set member attributes or the
  * cluster version are applied. */
 int apply_v2_request(struct apply *apply, const struct raft_entry *entry)
@@ -82,7 +69,7 @@ int apply_v2_request(struct apply *apply, const struct raft_entry *entry)
 
     switch (v2.kind) {
     case CLUSTER_V2_ATTRIBUTES:
-        return apply_v2_attributes(apply, &v2);
+        return cluster_set_v2_attributes(apply->config.cluster, &v2);
     case CLUSTER_V2_VERSION:
         return set_version(apply->config.cluster,
                            text_in(&apply->arena, v2.value));

@@ -6,6 +6,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+struct cluster_change cluster_change_of(const struct raft_conf_change *cc)
+{
+    return (struct cluster_change){
+        .type = (enum cluster_change_type)cc->changes[0].type,
+        .id = cc->changes[0].node_id,
+        .context = cc->context,
+    };
+}
+
 /* ---- validation (source: etcd's ValidateConfigurationChange) ---- */
 
 /* Returns whether a member other than `id` has one of these URLs. As in etcd,
@@ -58,6 +67,18 @@ static int check_promotion(const struct cluster *cluster, uint64_t id)
     return member->is_learner ? 0 : ERR_NOT_LEARNER;
 }
 
+/* etcd 3.4 and 3.5 allow one learner and have no flag for it. While such a member
+ * may apply an entry too, a higher limit would accept a learner that it refuses.
+ * During a downgrade to 3.5, the members still have their flags. */
+static size_t learner_limit(const struct cluster *cluster, size_t max_learners)
+{
+    int64_t minor = cluster_minor_version(cluster);
+
+    return (minor == 4 || minor == 5) && cluster->downgrade == NULL
+               ? 1
+               : max_learners;
+}
+
 static int check_new_member(const struct cluster *cluster,
                             const struct cluster_change *change,
                             const struct cluster_member *member,
@@ -70,7 +91,7 @@ static int check_new_member(const struct cluster *cluster,
     /* The limit is checked only when a learner is added, so existing learners
      * may exceed it. */
     if (member->is_learner && change->type == CLUSTER_ADD_LEARNER &&
-        count_learners(cluster) + 1 > max_learners)
+        count_learners(cluster) + 1 > learner_limit(cluster, max_learners))
         return ERR_TOO_MANY_LEARNERS;
     return 0;
 }
@@ -120,10 +141,7 @@ int cluster_check(const struct cluster *cluster,
 static void forget_member(struct cluster *cluster, uint64_t id, bool vacate)
 {
     const struct cluster_member *member = members_find(cluster, id);
-    char key[17];
 
-    member_print_key(key, id);
-    store_delete(cluster->store, STORE_MEMBERS, text_bytes(key));
     removed_persist(cluster, id, REMOVED_VALUE);
     if (member != NULL && vacate)
         vacancy_open(cluster, member);
@@ -210,4 +228,18 @@ void cluster_set_attributes(struct cluster *cluster, uint64_t id,
     member->name = mem_strdup(name);
     member->client_urls = strings_copy(client_urls);
     member_persist(cluster, member);
+}
+
+int cluster_set_v2_attributes(struct cluster *cluster,
+                              const struct cluster_v2 *request)
+{
+    struct cluster_member member = {0};
+    int err = cluster_member_read(request->value, &member);
+
+    if (err == 0)
+        cluster_set_attributes(cluster, request->id,
+                               member.name != NULL ? member.name : "",
+                               member.client_urls);
+    cluster_member_close(&member);
+    return err < 0 ? ERR_CORRUPT : 0;
 }

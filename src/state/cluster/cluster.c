@@ -14,6 +14,20 @@ void member_print_key(char out[17], uint64_t id)
     snprintf(out, 17, "%" PRIx64, id);
 }
 
+void record_put(struct cluster *cluster, enum store_bucket bucket,
+                const char *key, struct bytes value)
+{
+    if (cluster->store != NULL)
+        store_put(cluster->store, bucket, text_bytes(key), value);
+}
+
+void record_delete(struct cluster *cluster, enum store_bucket bucket,
+                   const char *key)
+{
+    if (cluster->store != NULL)
+        store_delete(cluster->store, bucket, text_bytes(key));
+}
+
 static bool is_id(struct bytes key, uint64_t id)
 {
     char hex[17];
@@ -57,9 +71,12 @@ void members_insert(struct cluster *cluster, struct cluster_member member)
 void members_remove(struct cluster *cluster, uint64_t id)
 {
     struct cluster_member *member = members_find(cluster, id);
+    char key[17];
 
     if (member == NULL)
         return;
+    member_print_key(key, id);
+    record_delete(cluster, STORE_MEMBERS, key);
     cluster_member_close(member);
     cluster->len--;
     memmove(member, member + 1,
@@ -91,7 +108,7 @@ void member_persist(struct cluster *cluster,
     char *json = cluster_member_json(member);
 
     member_print_key(key, member->id);
-    store_put(cluster->store, STORE_MEMBERS, text_bytes(key), text_bytes(json));
+    record_put(cluster, STORE_MEMBERS, key, text_bytes(json));
     free(json);
 }
 
@@ -100,8 +117,7 @@ void removed_persist(struct cluster *cluster, uint64_t id, const char *value)
     char key[17];
 
     member_print_key(key, id);
-    store_put(cluster->store, STORE_MEMBERS_REMOVED, text_bytes(key),
-              text_bytes(value));
+    record_put(cluster, STORE_MEMBERS_REMOVED, key, text_bytes(value));
 }
 
 /* ---- opening ---- */
@@ -209,11 +225,15 @@ static int read_membership(struct cluster *cluster, struct store_reader *reader)
     return err;
 }
 
-/* The result has no store, so it must not be modified. */
+struct cluster *cluster_new(void)
+{
+    return mem_zalloc(sizeof(struct cluster));
+}
+
 int cluster_view(struct store_reader *reader, struct cluster **out,
                  struct errmsg *msg)
 {
-    struct cluster *cluster = mem_zalloc(sizeof(*cluster));
+    struct cluster *cluster = cluster_new();
     int err = read_membership(cluster, reader);
 
     if (err < 0) {

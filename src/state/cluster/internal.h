@@ -6,7 +6,7 @@
 #include <string.h>
 
 struct cluster {
-    struct store *store;
+    struct store *store;            /* NULL: changes stay in memory */
     struct cluster_member *members; /* sorted by id */
     size_t len;
     uint64_t *removed; /* sorted */
@@ -26,10 +26,15 @@ static inline struct bytes text_bytes(const char *s)
 struct cluster_member *members_find(const struct cluster *cluster, uint64_t id);
 /* Inserts the member, and takes ownership of its strings. */
 void members_insert(struct cluster *cluster, struct cluster_member member);
-/* Removes the member, if it exists. */
+/* Removes the member and its record, if it exists. */
 void members_remove(struct cluster *cluster, uint64_t id);
 void removed_add(struct cluster *cluster, uint64_t id);
 
+/* Write and delete a record, if the membership has a store. */
+void record_put(struct cluster *cluster, enum store_bucket bucket,
+                const char *key, struct bytes value);
+void record_delete(struct cluster *cluster, enum store_bucket bucket,
+                   const char *key);
 /* Formats the key of a member's record: its id in hex. */
 void member_print_key(char out[17], uint64_t id);
 /* Writes the member's record. */

@@ -265,10 +265,7 @@ int cluster_member_read(struct bytes json, struct cluster_member *member)
     return err;
 }
 
-/* Closes the member if `err` is set or the id is missing. Otherwise sets
- * omitted fields to empty values, so that other code need not check for
- * NULL. */
-static int complete_member(struct cluster_member *member, int err)
+int member_complete(struct cluster_member *member, int err)
 {
     if (err == 0 && member->id == 0)
         err = ERR_INVALID;
@@ -288,7 +285,7 @@ static int complete_member(struct cluster_member *member, int err)
 int member_from_json(struct bytes json, struct cluster_member *member)
 {
     *member = (struct cluster_member){0};
-    return complete_member(member, cluster_member_read(json, member));
+    return member_complete(member, cluster_member_read(json, member));
 }
 
 static int compare_by_member_id(const void *a, const void *b)
@@ -297,14 +294,11 @@ static int compare_by_member_id(const void *a, const void *b)
                               &((const struct cluster_member *)b)->id);
 }
 
-/* The most members that are accepted in a list from a peer. */
-#define LIST_MAX 4096
-
 int cluster_list_read(struct bytes json, struct cluster_list *out)
 {
     json_object *array = json_read(json, json_type_array);
     size_t n = array != NULL ? json_object_array_length(array) : 0;
-    int err = array != NULL && n <= LIST_MAX ? 0 : ERR_INVALID;
+    int err = array != NULL && n <= MEMBERS_MAX ? 0 : ERR_INVALID;
 
     *out = (struct cluster_list){0};
     if (err == 0)
@@ -313,7 +307,7 @@ int cluster_list_read(struct bytes json, struct cluster_list *out)
         struct cluster_member *member = &out->members[i];
         json_object *obj = json_object_array_get_idx(array, i);
         err = json_object_is_type(obj, json_type_object)
-                  ? complete_member(member, read_member_fields(obj, member))
+                  ? member_complete(member, read_member_fields(obj, member))
                   : ERR_INVALID;
         /* Count only valid members. An invalid one holds no memory at this
          * point. */

@@ -4,6 +4,9 @@
 
 #include "chorad/cluster.h"
 
+/* The most members that are accepted in a list from a peer or a file. */
+#define MEMBERS_MAX 4096
+
 char **strings_copy(char *const *list);
 void strings_free(char **list);
 
@@ -14,6 +17,10 @@ void json_append_attributes(struct buf *out,
 void json_append_raft_attributes(struct buf *out,
                                  const struct cluster_member *member);
 
+/* Closes the member and returns an error if `err` is one, or if the id is missing.
+ * Otherwise sets omitted fields to empty values, so that other code need not check for
+ * NULL. */
+int member_complete(struct cluster_member *member, int err);
 /* Initializes `member` from JSON. ERR_INVALID: the JSON is invalid or has no id. */
 int member_from_json(struct bytes json, struct cluster_member *member);
 

@@ -16,8 +16,17 @@ void cluster_set_version(struct cluster *cluster, const char *version)
                  LOG_STR("cluster-version", version));
     free(cluster->version);
     cluster->version = mem_strdup(version);
-    store_put(cluster->store, STORE_CLUSTER, text_bytes("clusterVersion"),
-              text_bytes(version));
+    record_put(cluster, STORE_CLUSTER, "clusterVersion", text_bytes(version));
+}
+
+int64_t cluster_minor_version(const struct cluster *cluster)
+{
+    struct cluster_semver version;
+
+    return cluster->version != NULL &&
+                   cluster_semver_read(cluster->version, &version) == 0
+               ? version.minor
+               : 0;
 }
 
 /* As in etcd, the end of a downgrade is stored too, with an empty target. */
@@ -30,8 +39,8 @@ void cluster_set_downgrade(struct cluster *cluster, const char *target)
     json_write_string(&w, "target-version", target != NULL ? target : "");
     json_write_bool(&w, "enabled", target != NULL);
     json_end_object(&w);
-    store_put(cluster->store, STORE_CLUSTER, text_bytes("downgrade"),
-              bytes_of(json.data, json.len));
+    record_put(cluster, STORE_CLUSTER, "downgrade",
+               bytes_of(json.data, json.len));
     buf_close(&json);
     free(cluster->downgrade);
     cluster->downgrade = target != NULL ? mem_strdup(target) : NULL;
@@ -78,12 +87,12 @@ bool cluster_follow_version(struct cluster *cluster)
      * has none. */
     if (want.minor < 6) {
         cluster->storage_version = NULL;
-        store_delete(cluster->store, STORE_META, text_bytes("storageVersion"));
+        record_delete(cluster, STORE_META, "storageVersion");
     } else {
         cluster->storage_version =
             mem_printf("%d.%d.0", (int)want.major, (int)want.minor);
-        store_put(cluster->store, STORE_META, text_bytes("storageVersion"),
-                  text_bytes(cluster->storage_version));
+        record_put(cluster, STORE_META, "storageVersion",
+                   text_bytes(cluster->storage_version));
     }
     log_info("updated storage version",
              LOG_STR("new-storage-version", cluster->version));

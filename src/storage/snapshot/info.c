@@ -52,6 +52,7 @@ int snapshot_info_read(const struct snapshot_file *file,
     if (err < 0)
         return err_wrap(msg, err, "%s", file->name);
     info->bytes = image.pages * image.page_bytes;
+    info->txid = image.txid;
     return 0;
 }
 

@@ -354,8 +354,8 @@ static void members_of_an_unapplied_log(void **state)
     assert_int_equal(look(d).voter, 0);
 }
 
-/* Without a file that the log knows, what the database says is the best. */
-static void members_of_the_database_at_last(void **state)
+/* Without a file that the WAL has a record of, etcd replays the whole log. */
+static void members_of_the_whole_log_at_last(void **state)
 {
     struct dirs *d = *state;
 
@@ -364,7 +364,7 @@ static void members_of_the_database_at_last(void **state)
     make_snap_file(d, 3, "unknown, too");
     make_database(d, "member/snap/db", 6, NULL);
     take(d);
-    assert_string_equal(look(d).members, "http://old;");
+    assert_string_equal(look(d).members, "from the log;");
 }
 
 static void a_damaged_snap_file_is_passed_over(void **state)
@@ -376,7 +376,7 @@ static void a_damaged_snap_file_is_passed_over(void **state)
     make_database(d, "member/snap/db", 6, NULL);
     assert_int_equal(file_write_atomic(path, "damaged", 7, 0600, NULL), 0);
     take(d);
-    assert_string_equal(look(d).members, "http://old;");
+    assert_string_equal(look(d).members, "from the log;");
     free(path);
 }
 
@@ -688,6 +688,23 @@ static void remove_file(const struct dirs *d, const char *name)
     free(path);
 }
 
+/* Removes the sync marks that end the WAL. etcd writes none. */
+static void end_log_as_etcd(struct dirs *d)
+{
+    static const uint8_t mark[] = {9, 0, 0, 0, 0, 0, 0, 0x87, 8, 4, 0x10};
+    char *path = in(d, "member/wal/0000000000000000-0000000000000000.wal");
+    struct buf file = {0};
+    uint8_t *first;
+
+    assert_int_equal(file_read(path, (size_t)1 << 30, &file, NULL), 0);
+    /* The segment's leading records have a mark too. */
+    first = memmem(file.data + 128, file.len - 128, mark, sizeof(mark));
+    assert_non_null(first);
+    assert_int_equal(truncate(path, first - file.data), 0);
+    buf_close(&file);
+    free(path);
+}
+
 static void a_continued_database_beyond_the_quota(void **state)
 {
     struct dirs *d = *state;
@@ -698,11 +715,47 @@ static void a_continued_database_beyond_the_quota(void **state)
     d->config.quota_bytes = 4096;
     take(d);
     make_database(d, "member/snap/db", 8, "3.7.0");
+    end_log_as_etcd(d);
     assert_int_equal(import_run(&d->config, &d->msg), ERR_NO_SPACE);
     assert_false(has_file(d, "member/kv.tmp"));
+    assert_int_equal(look(d).index, 6);
     d->config.quota_bytes = 1048576;
     take(d);
+    assert_int_equal(look(d).index, 8);
+}
+
+/* The database of a rollback can be older than the imported one. */
+static void imported_again_after_etcd_has_run(void **state)
+{
+    struct dirs *d = *state;
+
+    make_log(d, 4, 8);
+    make_database(d, "member/snap/db", 6, "3.7.0");
+    take(d);
+    end_log_as_etcd(d);
+    make_database(d, "member/snap/db", 5, "3.7.0");
+    assert_true(import_is_superseded(d->root, NULL));
+    take(d);
+    assert_int_equal(look(d).index, 5);
+    assert_true(has_file(d, "member/kv.stale/data.mdb"));
+    assert_false(import_is_superseded(d->root, NULL));
+    take(d);
+    assert_false(has_file(d, "member/kv.stale.1"));
+}
+
+static void one_sign_of_etcd_keeps_the_store(void **state)
+{
+    struct dirs *d = *state;
+
+    make_log(d, 4, 8);
+    make_database(d, "member/snap/db", 6, "3.7.0");
+    take(d);
+    make_database(d, "member/snap/db", 7, "3.7.0");
+    take(d);
+    end_log_as_etcd(d);
+    take(d);
     assert_int_equal(look(d).index, 6);
+    assert_false(has_file(d, "member/kv.stale"));
 }
 
 /* An earlier release's README.chorad is lost, or an old etcd has created the file. */
@@ -806,7 +859,7 @@ int main(void)
         TEST(members_of_a_snap_file_of_3_7),
         TEST(members_of_the_log),
         TEST(members_of_an_unapplied_log),
-        TEST(members_of_the_database_at_last),
+        TEST(members_of_the_whole_log_at_last),
         TEST(a_damaged_snap_file_is_passed_over),
         TEST(a_snapshot_that_a_leader_sent),
         TEST(a_snapshot_replaces_a_store),
@@ -827,6 +880,8 @@ int main(void)
         TEST(a_replaced_database_is_refused),
         TEST(a_store_beyond_the_quota),
         TEST(a_continued_database_beyond_the_quota),
+        TEST(imported_again_after_etcd_has_run),
+        TEST(one_sign_of_etcd_keeps_the_store),
         TEST(a_database_without_a_note),
         TEST(a_copy_of_an_imported_snapshot),
         TEST(etcds_files_stay_as_they_are),

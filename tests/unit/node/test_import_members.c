@@ -1,9 +1,10 @@
 /* The membership as etcd before 3.6 kept it: .snap files, the v2 store in them,
  * and the entries of the log that change it. The bytes of requests and of the
  * v2 store were read from etcd 3.4.23. */
-#include "node/import/internal.h"
+#include "node/member_table/internal.h"
 
 #include "chorad/base/crc32c.h"
+#include "chorad/base/log.h"
 #include "chorad/base/pb.h"
 #include <setjmp.h>
 #include <stdarg.h>
@@ -21,31 +22,36 @@ static struct bytes text(const char *s)
 }
 
 /* "<id hex> <name> <peer urls> <client urls>[ learner]; ... -<removed>" */
-static char *describe(const struct membership *m)
+static char *describe(const struct cluster *cluster)
 {
     struct buf out = {0};
+    size_t n;
+    const struct cluster_member *members = cluster_members(cluster, &n);
 
-    for (size_t i = 0; i < m->n; i++) {
-        const struct cluster_member *member = &m->members[i];
+    for (size_t i = 0; i < n; i++) {
+        const struct cluster_member *member = &members[i];
 
         buf_printf(&out, "%llx %s", (unsigned long long)member->id,
-                   member->name != NULL ? member->name : "?");
-        for (char **u = member->peer_urls; u != NULL && *u != NULL; u++)
+                   member->name[0] != '\0' ? member->name : "?");
+        for (char **u = member->peer_urls; *u != NULL; u++)
             buf_printf(&out, " p:%s", *u);
-        for (char **u = member->client_urls; u != NULL && *u != NULL; u++)
+        for (char **u = member->client_urls; *u != NULL; u++)
             buf_printf(&out, " c:%s", *u);
         buf_printf(&out, "%s; ", member->is_learner ? " learner" : "");
     }
-    for (size_t i = 0; i < m->n_removed; i++)
-        buf_printf(&out, "-%llx ", (unsigned long long)m->removed[i]);
-    buf_printf(&out, "v%s", m->version != NULL ? m->version : "?");
+    for (unsigned id = 0; id <= 0xff; id++)
+        if (cluster_is_removed(cluster, id))
+            buf_printf(&out, "-%x ", id);
+    buf_printf(&out, "v%s",
+               cluster_version(cluster) != NULL ? cluster_version(cluster)
+                                                : "?");
     buf_append(&out, "", 1);
     return (char *)out.data;
 }
 
-static void assert_members(const struct membership *m, const char *expected)
+static void assert_members(const struct table_evidence *m, const char *expected)
 {
-    char *found = describe(m);
+    char *found = describe(m->v2);
 
     assert_string_equal(found, expected);
     free(found);
@@ -77,12 +83,14 @@ static char *v2_store(const char *members, const char *removed,
         members, removed, keys);
 }
 
-static int read_store(char *json, struct membership *m, struct errmsg *msg)
+static bool has_keys;
+
+static int read_store(char *json, struct table_evidence *m, struct errmsg *msg)
 {
     int err;
 
-    *m = (struct membership){0};
-    err = v2_store_read(text(json), m, msg);
+    *m = (struct table_evidence){.v2 = cluster_new()};
+    err = cluster_read_v2_store(m->v2, text(json), &has_keys, msg);
     free(json);
     return err;
 }
@@ -116,39 +124,43 @@ static int read_store(char *json, struct membership *m, struct errmsg *msg)
 
 static void the_v2_store_tells_the_members(void **state)
 {
-    struct membership m;
+    struct table_evidence m;
     struct errmsg msg = {""};
 
     (void)state;
     assert_int_equal(
         read_store(v2_store(TWO_MEMBERS, "\"ab\":{}", ""), &m, &msg), 0);
-    assert_members(&m, "2e1259d415f2a040 m1 p:http://p1 c:http://c1; "
-                       "8 ? p:http://p2 p:http://p3 learner; -ab v3.4.0");
-    membership_close(&m);
+    assert_members(&m,
+                   "8 ? p:http://p2 p:http://p3 learner; "
+                   "2e1259d415f2a040 m1 p:http://p1 c:http://c1; -ab v3.4.0");
+    assert_false(has_keys);
+    table_evidence_close(&m);
 }
 
 static void a_restored_v2_store_is_small(void **state)
 {
-    struct membership m = {0};
+    struct table_evidence m = {.v2 = cluster_new()};
     struct errmsg msg = {""};
 
     (void)state;
-    assert_int_equal(
-        v2_store_read(text("{\"Root\":{\"Children\":{}}}"), &m, &msg), 0);
+    assert_int_equal(cluster_read_v2_store(m.v2,
+                                           text("{\"Root\":{\"Children\":{}}}"),
+                                           &has_keys, &msg),
+                     0);
     assert_members(&m, "v?");
+    table_evidence_close(&m);
 }
 
-static void keys_of_the_v2_api_are_refused(void **state)
+static void keys_of_the_v2_api_are_reported(void **state)
 {
-    struct membership m;
+    struct table_evidence m;
     struct errmsg msg = {""};
 
     (void)state;
     assert_int_equal(
-        read_store(v2_store("", "", "\"key\":{\"Value\":\"v\"}"), &m, &msg),
-        ERR_UNSUPPORTED);
-    assert_non_null(strstr(msg.text, "v2 API"));
-    membership_close(&m);
+        read_store(v2_store("", "", "\"key\":{\"Value\":\"v\"}"), &m, &msg), 0);
+    assert_true(has_keys);
+    table_evidence_close(&m);
 }
 
 static void damaged_v2_stores_are_refused(void **state)
@@ -170,12 +182,14 @@ static void damaged_v2_stores_are_refused(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        struct membership m = {0};
+        struct table_evidence m = {.v2 = cluster_new()};
         struct errmsg msg = {""};
 
-        assert_int_equal(v2_store_read(text(bad[i]), &m, &msg), ERR_CORRUPT);
+        assert_int_equal(
+            cluster_read_v2_store(m.v2, text(bad[i]), &has_keys, &msg),
+            ERR_CORRUPT);
         assert_true(msg.text[0] != '\0');
-        membership_close(&m);
+        table_evidence_close(&m);
     }
 }
 
@@ -200,16 +214,15 @@ static void a_snap_file_is_read(void **state)
 {
     uint8_t file[512];
     size_t len = make_snap_file(file);
-    struct bytes v2;
-    uint64_t index;
-    uint64_t term;
+    struct raft_snapshot *snapshot;
 
     (void)state;
-    assert_int_equal(snap_file_read(bytes_of(file, len), &index, &term, &v2),
+    assert_int_equal(snap_file_read(bytes_of(file, len), &snapshot), 0);
+    assert_int_equal(snapshot->index, 102);
+    assert_int_equal(snapshot->term, 7);
+    assert_int_equal(bytes_cmp(snap_v2_store(snapshot), text("{\"Root\":{}}")),
                      0);
-    assert_int_equal(index, 102);
-    assert_int_equal(term, 7);
-    assert_int_equal(bytes_cmp(v2, text("{\"Root\":{}}")), 0);
+    raft_snapshot_unref(snapshot);
 }
 
 /* Each bit is under the checksum or is the checksum, or shifts what is. */
@@ -217,36 +230,32 @@ static void a_flipped_bit_in_a_snap_file_is_found(void **state)
 {
     uint8_t file[512];
     size_t len = make_snap_file(file);
-    struct bytes v2;
-    uint64_t index;
-    uint64_t term;
+    struct raft_snapshot *snapshot;
 
     (void)state;
     for (size_t bit = 0; bit < len * 8; bit++) {
         file[bit / 8] ^= (uint8_t)(1u << bit % 8);
-        assert_int_equal(
-            snap_file_read(bytes_of(file, len), &index, &term, &v2),
-            ERR_CORRUPT);
+        assert_int_equal(snap_file_read(bytes_of(file, len), &snapshot),
+                         ERR_CORRUPT);
         file[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
     for (size_t cut = 0; cut < len; cut++)
-        assert_int_equal(
-            snap_file_read(bytes_of(file, cut), &index, &term, &v2),
-            ERR_CORRUPT);
+        assert_int_equal(snap_file_read(bytes_of(file, cut), &snapshot),
+                         ERR_CORRUPT);
 }
 
 /* ---- entries of the log -------------------------------------------------- */
 
-static void apply_entry_of(struct membership *m, enum raft_entry_type type,
+static void apply_entry_of(struct table_evidence *m, enum raft_entry_type type,
                            struct bytes payload, int expected)
 {
     struct raft_entry entry = {
         .type = type, .data = payload.data, .len = (uint32_t)payload.len};
 
-    assert_int_equal(membership_apply(m, &entry), expected);
+    assert_int_equal(table_replay_entry(m, &entry), expected);
 }
 
-static void conf(struct membership *m, enum raft_conf_change_type type,
+static void conf(struct table_evidence *m, enum raft_conf_change_type type,
                  uint64_t id, const char *context)
 {
     struct raft_conf_change cc = {.v1 = true,
@@ -255,13 +264,13 @@ static void conf(struct membership *m, enum raft_conf_change_type type,
                                   .context = text(context)};
     struct raft_entry entry = raft_conf_change_entry(&cc);
 
-    assert_int_equal(membership_apply(m, &entry), 0);
+    assert_int_equal(table_replay_entry(m, &entry), 0);
     raft_entry_unref(&entry);
 }
 
 static void configuration_changes(void **state)
 {
-    struct membership m = {0};
+    struct table_evidence m = {.v2 = cluster_new()};
 
     (void)state;
     conf(&m, RAFT_CONF_ADD_NODE, 1,
@@ -269,6 +278,8 @@ static void configuration_changes(void **state)
     conf(&m, RAFT_CONF_ADD_LEARNER, 2,
          "{\"id\":2,\"peerURLs\":[\"http://p2\"],\"isLearner\":true}");
     assert_members(&m, "1 one p:http://p1; 2 ? p:http://p2 learner; v?");
+    conf(&m, RAFT_CONF_ADD_LEARNER, 4,
+         "{\"id\":4,\"peerURLs\":[\"http://p8\"],\"isLearner\":true}");
     /* Neither an id nor a URL is there twice. */
     conf(&m, RAFT_CONF_ADD_NODE, 1, "{\"id\":1,\"peerURLs\":[\"http://p9\"]}");
     conf(&m, RAFT_CONF_ADD_NODE, 3, "{\"id\":3,\"peerURLs\":[\"http://p2\"]}");
@@ -285,12 +296,12 @@ static void configuration_changes(void **state)
     conf(&m, RAFT_CONF_REMOVE_NODE, 7, "");
     conf(&m, RAFT_CONF_ADD_NODE, 2, "{\"id\":2,\"peerURLs\":[\"http://p2\"]}");
     assert_members(&m, "1 one p:http://p4; -2 v?");
-    membership_close(&m);
+    table_evidence_close(&m);
 }
 
 static void damaged_changes(void **state)
 {
-    struct membership m = {0};
+    struct table_evidence m = {.v2 = cluster_new()};
     struct raft_conf_change cc = {.v1 = true,
                                   .change_count = 1,
                                   .changes = {{RAFT_CONF_ADD_NODE, 1}},
@@ -298,11 +309,13 @@ static void damaged_changes(void **state)
     struct raft_entry entry = raft_conf_change_entry(&cc);
 
     (void)state;
-    assert_int_equal(membership_apply(&m, &entry), ERR_CORRUPT);
+    /* A running member refuses this change too. */
+    assert_int_equal(table_replay_entry(&m, &entry), 0);
+    assert_members(&m, "v?");
     raft_entry_unref(&entry);
     apply_entry_of(&m, RAFT_ENTRY_CONF_CHANGE, text("\xff"), ERR_CORRUPT);
     apply_entry_of(&m, RAFT_ENTRY_NORMAL, text("\xff"), ERR_CORRUPT);
-    membership_close(&m);
+    table_evidence_close(&m);
 }
 
 /* etcdserverpb.Request as etcd 3.4 writes it: all fields, zeros too. */
@@ -321,7 +334,7 @@ static size_t make_v2(uint8_t *out, const char *method, const char *path,
     return (size_t)(end + sizeof(rest) - out);
 }
 
-static void v2(struct membership *m, const char *method, const char *path,
+static void v2(struct table_evidence *m, const char *method, const char *path,
                const char *value, int expected)
 {
     uint8_t bytes[512];
@@ -332,7 +345,7 @@ static void v2(struct membership *m, const char *method, const char *path,
 
 static void requests_of_the_v2_api(void **state)
 {
-    struct membership m = {0};
+    struct table_evidence m = {.v2 = cluster_new()};
 
     (void)state;
     conf(&m, RAFT_CONF_ADD_NODE, UINT64_C(0x2e1259d415f2a040),
@@ -349,7 +362,7 @@ static void requests_of_the_v2_api(void **state)
     assert_members(&m, "2e1259d415f2a040 m1 p:http://p1 c:http://c1 "
                        "c:http://c2; v3.4.0");
     v2(&m, "PUT", "/0/members/2e1259d415f2a040/attributes", "{", ERR_CORRUPT);
-    membership_close(&m);
+    table_evidence_close(&m);
 }
 
 static void requests_of_version_3_5(void **state)
@@ -359,7 +372,7 @@ static void requests_of_version_3_5(void **state)
         "\x0a\x02m9\x12\x0ehttp://c1:1234";
     static const uint8_t version[] = "\xa2\x06\x02\x08\x01\xa2\x51\x07\x0a\x05"
                                      "3.5.0";
-    struct membership m = {0};
+    struct table_evidence m = {.v2 = cluster_new()};
 
     (void)state;
     conf(&m, RAFT_CONF_ADD_NODE, 1,
@@ -371,7 +384,7 @@ static void requests_of_version_3_5(void **state)
                    bytes_of(version, sizeof(version) - 1), 0);
     apply_entry_of(&m, RAFT_ENTRY_NORMAL, text(""), 0);
     assert_members(&m, "1 m9 p:http://p1 c:http://c1:1234; v3.5.0");
-    membership_close(&m);
+    table_evidence_close(&m);
 }
 
 int main(void)
@@ -379,7 +392,7 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_v2_store_tells_the_members),
         cmocka_unit_test(a_restored_v2_store_is_small),
-        cmocka_unit_test(keys_of_the_v2_api_are_refused),
+        cmocka_unit_test(keys_of_the_v2_api_are_reported),
         cmocka_unit_test(damaged_v2_stores_are_refused),
         cmocka_unit_test(a_snap_file_is_read),
         cmocka_unit_test(a_flipped_bit_in_a_snap_file_is_found),
@@ -389,5 +402,6 @@ int main(void)
         cmocka_unit_test(requests_of_version_3_5),
     };
 
+    log_set_level(LOG_FATAL);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

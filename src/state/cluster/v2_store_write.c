@@ -130,3 +130,18 @@ char *cluster_v2_store(const struct cluster *cluster)
     buf_append(&out, "", 1);
     return (char *)out.data;
 }
+
+struct raft_snapshot *cluster_snapshot(const struct cluster *cluster,
+                                       uint64_t index, uint64_t term)
+{
+    struct raft_conf_state conf = cluster_raft_conf(cluster);
+    char *json = cluster_v2_store(cluster);
+    struct shared *data = shared_new(strlen(json));
+    struct raft_snapshot *snapshot;
+
+    memcpy(data->data, json, data->len);
+    snapshot = raft_snapshot_new(index, term, &conf, data);
+    raft_conf_state_close(&conf);
+    free(json);
+    return snapshot;
+}

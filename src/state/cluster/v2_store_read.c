@@ -1,4 +1,4 @@
-/* Reads the v2 store that etcd wrote into .snap files. It is a tree of nodes:
+/* Reads the v2 store in a .snap file or a snapshot message. It is a tree of nodes:
  *
  *   {"Path":"/0/members", "Value":"", "Children":{"<name>": node, ...}}
  *
@@ -12,6 +12,8 @@
 
 /* Each component of a key's path takes two levels of JSON nesting. */
 #define DEPTH_MAX 4096
+/* Each insertion searches the removed ids, so their number must be bounded. */
+#define REMOVED_MAX 65536
 
 /* Returns the node's "Children" object, which may be empty. Returns NULL if
  * there is no such object, or if `node` is NULL. */
@@ -44,7 +46,8 @@ static bool read_member_id(const char *text, uint64_t *id)
     return *text != '\0' && *end == '\0';
 }
 
-static int read_member(struct membership *m, uint64_t id, json_object *node)
+static int read_member_node(struct cluster *cluster, uint64_t id,
+                            json_object *node)
 {
     struct cluster_member member = {0};
     struct bytes raft = value_of(child(node, "raftAttributes"));
@@ -54,16 +57,14 @@ static int read_member(struct membership *m, uint64_t id, json_object *node)
     /* A member that was never started has no attributes. */
     if (err == 0 && attributes.len > 0)
         err = cluster_member_read(attributes, &member);
-    if (err < 0) {
-        cluster_member_close(&member);
-        return ERR_CORRUPT;
-    }
     member.id = id;
-    *membership_make(m, id) = member;
+    if (member_complete(&member, err) < 0)
+        return ERR_CORRUPT;
+    members_insert(cluster, member);
     return 0;
 }
 
-static int read_members(struct membership *m, json_object *members)
+static int read_member_nodes(struct cluster *cluster, json_object *members)
 {
     uint64_t id;
 
@@ -71,14 +72,15 @@ static int read_members(struct membership *m, json_object *members)
         return 0;
     json_object_object_foreach(members, name, node)
     {
-        if (!read_member_id(name, &id) || membership_find(m, id) != NULL ||
-            read_member(m, id, node) < 0)
+        if (cluster->len == MEMBERS_MAX || !read_member_id(name, &id) ||
+            members_find(cluster, id) != NULL ||
+            read_member_node(cluster, id, node) < 0)
             return ERR_CORRUPT;
     }
     return 0;
 }
 
-static int read_removed(struct membership *m, json_object *removed)
+static int read_removed_nodes(struct cluster *cluster, json_object *removed)
 {
     uint64_t id;
 
@@ -87,50 +89,41 @@ static int read_removed(struct membership *m, json_object *removed)
     json_object_object_foreach(removed, name, node)
     {
         (void)node;
-        if (!read_member_id(name, &id))
+        if (cluster->removed_len == REMOVED_MAX || !read_member_id(name, &id))
             return ERR_CORRUPT;
-        membership_remove(m, id);
+        members_remove(cluster, id);
+        removed_add(cluster, id);
     }
     return 0;
 }
 
-static int read_tree(json_object *root, struct membership *m,
-                     struct errmsg *msg)
+static int read_cluster_node(struct cluster *cluster, json_object *node)
 {
-    json_object *cluster = child(root, "0");
-    json_object *keys = children_of(child(root, "1"));
-    struct bytes version;
-    int err;
+    struct bytes version = value_of(child(node, "version"));
+    int err = read_member_nodes(cluster, children_of(child(node, "members")));
 
-    /* Refuse to start rather than lose these keys. */
-    if (keys != NULL && json_object_object_length(keys) > 0)
-        return err_set(
-            msg, ERR_UNSUPPORTED,
-            "the data contains keys of etcd's v2 API, which chorad does not "
-            "support: remove or migrate them with etcd first");
-    if (cluster == NULL)
-        return 0;
-    err = read_members(m, children_of(child(cluster, "members")));
-    if (err == 0)
-        err = read_removed(m, children_of(child(cluster, "removed_members")));
-    if (err < 0)
-        return err_set(msg, err, "the members in the v2 store are damaged");
-    version = value_of(child(cluster, "version"));
     if (version.len > 0)
-        membership_set_version(m, version);
-    return 0;
+        cluster->version =
+            mem_printf("%.*s", (int)version.len, (const char *)version.data);
+    return err < 0 ? err
+                   : read_removed_nodes(
+                         cluster, children_of(child(node, "removed_members")));
 }
 
-int v2_store_read(struct bytes json, struct membership *m, struct errmsg *msg)
+int cluster_read_v2_store(struct cluster *cluster, struct bytes json,
+                          bool *has_keys, struct errmsg *msg)
 {
     json_object *store = json_read_deep(json, json_type_object, DEPTH_MAX);
     json_object *root = json_member(store, "Root", json_type_object);
-    int err;
+    json_object *keys = children_of(child(root, "1"));
+    int err = 0;
 
+    *has_keys = keys != NULL && json_object_object_length(keys) > 0;
     if (root == NULL)
         err = err_set(msg, ERR_CORRUPT, "the snapshot contains no v2 store");
-    else
-        err = read_tree(root, m, msg);
+    else if (read_cluster_node(cluster, child(root, "0")) < 0)
+        err = err_set(msg, ERR_CORRUPT,
+                      "the members in the v2 store are damaged");
     json_object_put(store);
     return err;
 }

@@ -1,0 +1,187 @@
+/* Compares a member table with Raft's configuration, and corrects the table where it is
+ * certain to be wrong. */
+#include "internal.h"
+
+#include "chorad/base/log.h"
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* Only for etcd 3.4 can the database's configuration be that of another cluster after a
+ * change, because that version never writes it. */
+#define MINOR_WITHOUT_CONF_STATE 4
+
+enum seat { SEAT_NONE, SEAT_LEARNER, SEAT_VOTER };
+
+static const char *const seat_names[] = {"no member", "a learner", "a voter"};
+
+static enum seat seat_in(const struct raft_conf_state *conf, uint64_t id)
+{
+    if (raft_ids_has(&conf->voters, id))
+        return SEAT_VOTER;
+    return raft_ids_has(&conf->learners, id) ? SEAT_LEARNER : SEAT_NONE;
+}
+
+/* ---- finding the differences ---- */
+
+struct comparison {
+    struct raft_conf_state table;
+    const struct raft_conf_state *raft;
+    struct raft_ids differing;
+};
+
+/* Compares all members but those in `except`. */
+static struct comparison compare_seats(const struct cluster *cluster,
+                                       const struct raft_conf_state *raft,
+                                       const struct raft_ids *except)
+{
+    struct comparison c = {.table = cluster_raft_conf(cluster), .raft = raft};
+    const struct raft_ids *const lists[] = {&c.table.voters, &c.table.learners,
+                                            &raft->voters, &raft->learners};
+
+    for (size_t list = 0; list < sizeof(lists) / sizeof(lists[0]); list++) {
+        for (size_t i = 0; i < lists[list]->count; i++) {
+            uint64_t id = lists[list]->ids[i];
+
+            if (!raft_ids_has(except, id) &&
+                seat_in(&c.table, id) != seat_in(raft, id))
+                raft_ids_add(&c.differing, id);
+        }
+    }
+    return c;
+}
+
+static void close_comparison(struct comparison *c)
+{
+    raft_conf_state_close(&c->table);
+    raft_ids_close(&c->differing);
+}
+
+/* ---- reporting them ---- */
+
+static void print_id_list(struct buf *out, const char *name,
+                          const struct raft_ids *ids)
+{
+    buf_printf(out, "%s=(", name);
+    for (size_t i = 0; i < ids->count; i++)
+        buf_printf(out, "%s%" PRIx64, i > 0 ? " " : "", ids->ids[i]);
+    buf_printf(out, ")");
+}
+
+static char *describe_conf(const struct raft_conf_state *conf)
+{
+    struct buf out = {0};
+
+    print_id_list(&out, "voters", &conf->voters);
+    print_id_list(&out, " learners", &conf->learners);
+    buf_append(&out, "", 1);
+    return (char *)out.data;
+}
+
+/* The lists go to the log, because they may not fit into `msg`. */
+static int report_contradiction(const struct comparison *c, uint64_t id,
+                                struct errmsg *msg)
+{
+    char *table = describe_conf(&c->table);
+    char *raft = describe_conf(c->raft);
+
+    log_error("the member table contradicts Raft's configuration",
+              LOG_STR("member-table", table),
+              LOG_STR("raft-configuration", raft));
+    free(table);
+    free(raft);
+    return err_set(msg, ERR_INVALID,
+                   "%" PRIx64 " is %s in the member table, but %s in Raft's "
+                   "configuration, and chorad cannot tell which is right",
+                   id, seat_names[seat_in(&c->table, id)],
+                   seat_names[seat_in(c->raft, id)]);
+}
+
+/* ---- the two checks ---- */
+
+static bool is_known_table_bug(const struct comparison *c, uint64_t id)
+{
+    return seat_in(c->raft, id) == SEAT_NONE ||
+           (seat_in(c->raft, id) == SEAT_VOTER &&
+            seat_in(&c->table, id) == SEAT_LEARNER);
+}
+
+static void correct_seat(struct cluster *cluster, const struct comparison *c,
+                         uint64_t id)
+{
+    log_warn("corrected the member table to match Raft's configuration",
+             LOG_HEX("member-id", id),
+             LOG_STR("was", seat_names[seat_in(&c->table, id)]),
+             LOG_STR("is", seat_names[seat_in(c->raft, id)]),
+             LOG_STR("remedy", "run `chorad doctor` to compare the member "
+                               "lists of all members"));
+    if (seat_in(c->raft, id) == SEAT_NONE)
+        cluster_drop_member(cluster, id);
+    else
+        cluster_mark_voter(cluster, id);
+}
+
+int table_check_unchanged(struct cluster *cluster,
+                          const struct table_evidence *evidence,
+                          struct errmsg *msg)
+{
+    struct comparison c;
+    int err = 0;
+
+    if (evidence->conf.voters.count == 0)
+        return 0;
+    c = compare_seats(cluster, &evidence->conf, &evidence->changed);
+    for (size_t i = 0; i < c.differing.count && err == 0; i++)
+        if (!is_known_table_bug(&c, c.differing.ids[i]))
+            err = report_contradiction(&c, c.differing.ids[i], msg);
+    for (size_t i = 0; i < c.differing.count && err == 0; i++)
+        correct_seat(cluster, &c, c.differing.ids[i]);
+    close_comparison(&c);
+    return err;
+}
+
+static int require_equal_seats(const struct cluster *cluster,
+                               const struct raft_conf_state *conf,
+                               struct errmsg *msg)
+{
+    struct comparison c = compare_seats(cluster, conf, &(struct raft_ids){0});
+    int err = c.differing.count > 0
+                  ? report_contradiction(&c, c.differing.ids[0], msg)
+                  : 0;
+
+    close_comparison(&c);
+    return err;
+}
+
+/* Until a change takes effect, the database's configuration may be the one from
+ * before a restore. */
+int table_check_changed(const struct cluster *cluster,
+                        const struct table_evidence *evidence,
+                        struct errmsg *msg)
+{
+    struct raft_conf_state conf = cluster_raft_conf(cluster);
+    bool is_unchanged = raft_conf_state_equal(&conf, &evidence->conf);
+    int err;
+
+    raft_conf_state_close(&conf);
+    if (is_unchanged || evidence->changed.count == 0 ||
+        cluster_minor_version(cluster) == MINOR_WITHOUT_CONF_STATE)
+        return 0;
+    err = cluster_load_conf_state(cluster, &conf, msg);
+    if (err == 0 && conf.voters.count > 0)
+        err = require_equal_seats(cluster, &conf, msg);
+    raft_conf_state_close(&conf);
+    return err;
+}
+
+int member_table_check(struct cluster *cluster, const struct wal_contents *log,
+                       uint64_t index, struct errmsg *msg)
+{
+    struct table_evidence evidence = {
+        .conf = raft_conf_state_copy(&log->snapshot.conf_state)};
+    int err = table_replay(&evidence, log, index, msg);
+
+    if (err == 0)
+        err = table_check_unchanged(cluster, &evidence, msg);
+    table_evidence_close(&evidence);
+    return err;
+}

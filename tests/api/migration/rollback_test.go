@@ -1,0 +1,123 @@
+package migration
+
+// A second migration, after a trial of chorad was rolled back.
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"chorad.tests/api/harness"
+)
+
+// copyOver copies the files of one directory into another, and deletes none.
+func copyOver(t *testing.T, from, to string) {
+	t.Helper()
+	harness.Run(t, "cp", "-a", from+"/.", to).Expect(t, 0, "")
+}
+
+// tryAndRollBack lets chorad write that many keys, and starts etcd on a copy from before.
+func tryAndRollBack(t *testing.T, s *harness.Server, keys int) {
+	t.Helper()
+	etcd, backup := s.Binary, harness.TempDir(t)
+	stop(t, s)
+	copyOver(t, s.DataDir, backup)
+	switchTo(t, s, harness.Chorad(t))
+	fill(t, s, 1000, 1000+keys, 1, 10)
+	stop(t, s)
+	copyOver(t, backup, s.DataDir)
+	switchTo(t, s, etcd)
+}
+
+func allKeys(t *testing.T, s *harness.Server) string {
+	t.Helper()
+	return s.Etcdctl("get", "--prefix", "", "--keys-only").Expect(t, 0, "")
+}
+
+func TestSecondMigrationTakesEtcdsData(t *testing.T) {
+	t.Parallel()
+	for name, trialKeys := range map[string]int{"short trial": 5, "long trial": 40} {
+		t.Run(name, func(t *testing.T) {
+			s := harness.Start(t, etcdOptions(t))
+			fill(t, s, 0, 10, 1, 10)
+			tryAndRollBack(t, s, trialKeys)
+			fill(t, s, 10, 30, 1, 10)
+			want := allKeys(t, s)
+			stop(t, s)
+
+			// No command takes the trial's store for the current data.
+			chorad, out := harness.Chorad(t), filepath.Join(harness.TempDir(t), "out")
+			harness.Run(t, chorad, "export", "--data-dir", s.DataDir, "--to", out).Expect(t, 1, "etcd has run")
+			harness.Run(t, chorad, "snapshot", "restore", s.DataDir, "--skip-hash-check", "--data-dir", out).Expect(t, 1, "")
+			harness.Run(t, chorad, "snapshot", "status", database(s)).Expect(t, 0, ", 30, ")
+
+			for range 2 {
+				switchTo(t, s, chorad)
+				if got := allKeys(t, s); got != want {
+					t.Fatalf("chorad has\n%s\netcd had\n%s", got, want)
+				}
+			}
+			if imports := strings.Count(s.Log(), "importing etcd data"); imports != 2 {
+				t.Fatalf("%d imports", imports)
+			}
+			earlier := filepath.Join(s.DataDir, "member/kv.stale/data.mdb")
+			harness.Run(t, chorad, "snapshot", "restore", earlier, "--skip-hash-check", "--data-dir", out).Expect(t, 0, "")
+			requireKeys(t, harness.Start(t, harness.Options{DataDir: out}), 10+trialKeys)
+		})
+	}
+}
+
+// etcd 3.4 raises the index in its database only when it writes a key.
+func TestSecondMigrationAfterOnlyLeases(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Binary: harness.OldTool(t, "etcd-3.4")})
+	fill(t, s, 0, 10, 1, 10)
+	tryAndRollBack(t, s, 2)
+	for range 10 {
+		_, err := call(t, s, func(ctx context.Context, conn *grpc.ClientConn) (*pb.LeaseGrantResponse, error) {
+			return pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 3600})
+		})
+		harness.Must(t, err)
+	}
+	switchTo(t, s, harness.Chorad(t))
+	requireKeys(t, s, 10)
+	s.Etcdctl("lease", "list").Expect(t, 0, "found 10 leases")
+}
+
+// The member whose directory was emptied gets a new directory id. Its peer must forget the old one.
+func TestSecondMigrationAfterDifferentRollbacks(t *testing.T) {
+	t.Parallel()
+	etcd := harness.Tool(t, "etcd")
+	cluster := harness.StartCluster(t, harness.Options{}, etcd, etcd)
+	restartAll := func(binary string) {
+		for _, s := range cluster.Members {
+			s.SetBinary(binary)
+		}
+		harness.Must(t, cluster.Run())
+	}
+	fill(t, cluster.Members[0], 0, 10, 1, 10)
+	cluster.Kill()
+	backups := []string{harness.TempDir(t), harness.TempDir(t)}
+	for i, s := range cluster.Members {
+		copyOver(t, s.DataDir, backups[i])
+	}
+	restartAll(harness.Chorad(t))
+	fill(t, cluster.Members[0], 1000, 1005, 1, 10)
+	cluster.Kill()
+	harness.Must(t, os.RemoveAll(cluster.Members[1].DataDir))
+	for i, s := range cluster.Members {
+		copyOver(t, backups[i], s.DataDir)
+	}
+	restartAll(etcd)
+	fill(t, cluster.Members[0], 10, 30, 1, 10)
+	cluster.Kill()
+	restartAll(harness.Chorad(t))
+	for _, s := range cluster.Members {
+		requireKeys(t, s, 30)
+	}
+}
