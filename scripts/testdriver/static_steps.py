@@ -46,7 +46,7 @@ def version(ctx: Context) -> None:
     fields = dict(re.findall(r"(?m)^(.*?): (.*)$", printed))
     copies = re.findall(r"(?m)^(?:version|appVersion): (.*)",
                         (ROOT / "packaging/helm/chorad/Chart.yaml").read_text())
-    copies += re.findall(r"(?m)^## (.*)", (ROOT / "CHANGELOG.md").read_text())[:1]
+    copies += re.findall(r"(?m)^## (?!Unreleased$)(.*)", (ROOT / "CHANGELOG.md").read_text())[:1]
     head = ctx.run("version", ["git", "--git-dir=.git", "rev-parse", "HEAD"])
     if copies != [fields["chorad Version"]] * 3:
         ctx.report.fail("version", f"{printed}error: Chart.yaml and CHANGELOG.md have {copies}")

@@ -142,11 +142,10 @@ debian_etcd_cluster() {
                 ETCD_ADVERTISE_CLIENT_URLS=http://$host:2379 ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381 \
                 ETCD_INITIAL_ADVERTISE_PEER_URLS=http://$host:2380 >/etc/default/etcd
             install -d -o etcd /var/lib/etcd
-            set -a; . /etc/default/etcd
             [ $SERVICE_UID = 0 ] || drop='setpriv --reuid etcd --regid $SERVICE_UID --clear-groups'
-            \$drop etcd-3.5 --name $host --data-dir /var/lib/etcd/default \
-                >>'$SANDBOX/$host/service.log' 2>&1 </dev/null &
-            echo \$! >'$SANDBOX/$host/service.pid'"
+            echo \"set -a; . /etc/default/etcd
+                exec \$drop etcd-3.5 --name $host --data-dir /var/lib/etcd/default\" >/etc/etcd.service
+            systemctl enable --now etcd"
     done
     on admin 'export ETCDCTL_ENDPOINTS=http://m1:2379,http://m2:2379,http://m3:2379'
     voters 3

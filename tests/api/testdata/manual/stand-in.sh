@@ -70,14 +70,18 @@ stop_service() {
 
 run_systemctl() {
     local link=/etc/systemd/system/multi-user.target.wants/chorad.service
-    case $1 in
-    enable) mkdir -p ${link%/*}; ln -sf /lib/systemd/system/chorad.service $link ;;
-    disable) rm -f $link ;;
+    case $* in
+    enable*chorad) mkdir -p ${link%/*}; ln -sf /lib/systemd/system/chorad.service $link ;;
+    disable*chorad) rm -f $link ;;
     esac
     case $* in
     'start chorad' | 'enable --now chorad') start_service ;;
     'start --no-block chorad') start_service --no-block ;;
     'stop chorad' | 'disable --now chorad' | 'disable --now etcd') stop_service ;;
+    'enable --now etcd')
+        sh /etc/etcd.service >>"$state/service.log" 2>&1 </dev/null &
+        echo $! >"$state/service.pid"
+        ;;
     'restart chorad') stop_service; start_service ;;
     'kill --signal HUP chorad') kill -HUP "$(<"$state/service.pid")" ;;
     daemon-reload | 'enable chorad' | 'disable chorad') ;;
