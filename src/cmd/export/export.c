@@ -4,6 +4,7 @@
 #include "cmd/offline.h"
 
 #include "chorad/base/file.h"
+#include "chorad/cluster.h"
 #include "chorad/data_dir.h"
 #include "chorad/identity.h"
 #include "chorad/raft.h"
@@ -119,6 +120,26 @@ static int write_database(struct export *e)
 
 /* ---- the WAL ---- */
 
+/* etcd 3.7 decodes all entries after the last snapshot record, even applied ones,
+ * and panics on the v2 requests that etcd 3.4 and 3.5 have logged. The WAL
+ * therefore ends with a record at the store's last entry. */
+static int make_final_snapshot(struct export *e, uint64_t applied,
+                               struct raft_snapshot **snapshot)
+{
+    struct cluster *cluster;
+    int err;
+
+    if (applied == e->log.snapshot.index)
+        return 0;
+    err = cluster_open(e->place.store, &cluster, e->msg);
+    if (err < 0)
+        return err;
+    *snapshot =
+        cluster_snapshot(cluster, applied, wal_contents_term(&e->log, applied));
+    cluster_close(cluster);
+    return 0;
+}
+
 /* Raises the commit index to `applied` if necessary: an applied entry is
  * committed, even if the WAL has not recorded that yet. */
 static int write_exported_log(struct export *e, uint64_t applied)
@@ -136,11 +157,13 @@ static int write_exported_log(struct export *e, uint64_t applied)
         .source = &e->log,
         .hard_state = e->log.hard_state,
     };
-    int err;
+    int err = make_final_snapshot(e, applied, &log.after);
 
     if (log.hard_state.commit < applied)
         log.hard_state.commit = applied;
-    err = new_log_write(&log, e->msg);
+    if (err == 0)
+        err = new_log_write(&log, e->msg);
+    raft_snapshot_unref(log.after);
     raft_snapshot_unref(snapshot);
     return err;
 }

@@ -121,3 +121,20 @@ func TestSecondMigrationAfterDifferentRollbacks(t *testing.T) {
 		requireKeys(t, s, 30)
 	}
 }
+
+// The WAL still has the v2 requests with which etcd 3.5 published its member.
+func TestExportAfterMigrationFromOldEtcd(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Binary: harness.Tool(t, "etcd-3.5")})
+	fill(t, s, 0, 10, 1, 10)
+	switchTo(t, s, harness.Chorad(t))
+	s.AwaitLog(t, "updated storage version")
+	stop(t, s)
+	exported := filepath.Join(harness.TempDir(t), "exported")
+	harness.Run(t, harness.Chorad(t), "export", "--data-dir", s.DataDir, "--to", exported).Expect(t, 0, "")
+	s.DataDir = exported
+	for _, binary := range []string{harness.Tool(t, "etcd"), harness.Chorad(t)} {
+		switchTo(t, s, binary)
+		requireKeys(t, s, 10)
+	}
+}
