@@ -37,7 +37,7 @@ chorad_module(codec base proto)
 chorad_module(protojson base PkgConfig::PROTOBUF_C)
 
 chorad_group(net)
-chorad_module(tls base PkgConfig::OPENSSL)
+chorad_module(tls base PkgConfig::OPENSSL HEADERS chorad/tls.h chorad/ca_set.h)
 chorad_module(listener base PkgConfig::UV)
 chorad_module(connection tls base PkgConfig::UV)
 chorad_module(http1 base ${HTTP_PARSER_LIBRARY})
@@ -52,7 +52,7 @@ string(REGEX MATCH "^[0-9]+" grpc_major "${GRPC_VERSION}")
 target_compile_definitions(client PRIVATE CHORAD_GRPC="${grpc_major}")
 chorad_module(trace client codec base)
 # libcurl is loaded on first use, so only its headers are needed.
-chorad_module(curl_client base DIR curl HEADERS chorad/libcurl.h chorad/http_get.h)
+chorad_module(curl_client tls base DIR curl HEADERS chorad/libcurl.h chorad/http_get.h)
 target_include_directories(curl_client SYSTEM PUBLIC ${CURL_INCLUDE_DIRS})
 
 chorad_group(consensus)

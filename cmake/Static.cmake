@@ -14,7 +14,7 @@ include(ExternalProject)
 set(hardening -fstack-protector-strong -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 list(JOIN hardening " " curl_flags)
 set(curl_archive ${CMAKE_BINARY_DIR}/curl/lib/libcurl.a)
-# Without a CA file of its own, libcurl uses OpenSSL's, which src/cmd/static/host.c sets.
+# libcurl has no CAs of its own: src/net/curl/trust.c gives it the system's.
 ExternalProject_Add(static_curl SOURCE_DIR ${sources}/curl BINARY_DIR ${CMAKE_BINARY_DIR}/curl
   EXCLUDE_FROM_ALL ON INSTALL_COMMAND "" BUILD_BYPRODUCTS ${curl_archive}
   LOG_CONFIGURE ON LOG_BUILD ON LOG_OUTPUT_ON_FAILURE ON
@@ -24,7 +24,7 @@ ExternalProject_Add(static_curl SOURCE_DIR ${sources}/curl BINARY_DIR ${CMAKE_BI
     -DBUILD_MISC_DOCS=OFF -DENABLE_CURL_MANUAL=OFF -DHTTP_ONLY=ON -DCURL_USE_OPENSSL=ON
     -DCURL_USE_LIBPSL=OFF -DCURL_USE_LIBSSH2=OFF -DUSE_LIBIDN2=OFF -DUSE_NGHTTP2=OFF
     -DCURL_BROTLI=OFF -DCURL_ZSTD=OFF -DCURL_CA_BUNDLE=none -DCURL_CA_PATH=none
-    -DCURL_CA_FALLBACK=ON -DHAVE_POLL_FINE=1)
+    -DCURL_CA_FALLBACK=OFF -DHAVE_POLL_FINE=1)
 
 file(GLOB wslay_sources ${sources}/wslay/lib/*.c)
 add_library(static_wslay STATIC EXCLUDE_FROM_ALL ${wslay_sources})

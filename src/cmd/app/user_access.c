@@ -6,11 +6,13 @@
 #include "chorad/base/file.h"
 #include "chorad/base/mem.h"
 
+#include <dirent.h>
 #include <fnmatch.h>
 #include <fts.h>
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -96,6 +98,31 @@ static void need_token_keys(struct access_check *check, const char *options)
     }
 }
 
+/* Checks each directory of a colon-separated list, and the files in it. */
+static void need_ca_dirs(struct access_check *check, const char *dirs)
+{
+    char *copy = mem_strdup(dirs != NULL ? dirs : "");
+
+    for (char *rest = copy; rest != NULL;) {
+        const char *dir = strsep(&rest, ":");
+        DIR *entries = opendir(dir);
+
+        need_file(check, dir, R_OK);
+        if (entries == NULL)
+            continue;
+        for (const struct dirent *entry; (entry = readdir(entries)) != NULL;) {
+            char *path = mem_printf("%s/%s", dir, entry->d_name);
+            struct stat file;
+
+            if (stat(path, &file) == 0 && S_ISREG(file.st_mode))
+                need_file(check, path, R_OK);
+            free(path);
+        }
+        (void)closedir(entries);
+    }
+    free(copy);
+}
+
 static void need_inputs(struct access_check *check, const struct config *c)
 {
     const char *files[] = {
@@ -111,12 +138,12 @@ static void need_inputs(struct access_check *check, const struct config *c)
         getenv("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
         getenv("AWS_SHARED_CREDENTIALS_FILE"),
         getenv("AWS_WEB_IDENTITY_TOKEN_FILE"),
-        getenv("SSL_CERT_DIR"),
         getenv("SSL_CERT_FILE"),
     };
 
     for (size_t i = 0; i < COUNT(files); i++)
         need_file(check, files[i], R_OK);
+    need_ca_dirs(check, getenv("SSL_CERT_DIR"));
     need_tls_files(check, &c->client_tls);
     need_tls_files(check, &c->peer_tls);
     need_token_keys(check, c->auth_token);

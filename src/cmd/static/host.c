@@ -4,26 +4,6 @@
 
 #include <nss.h>
 #include <openssl/crypto.h>
-#include <stdlib.h>
-#include <unistd.h>
-
-/* Points OpenSSL to the host's CA certificates, because its built-in paths are
- * Debian's. Variables that are already set are kept. */
-static void find_system_cas(void)
-{
-    static const char *const bundles[] = {
-        "/etc/ssl/certs/ca-certificates.crt", /* Debian, Ubuntu, Arch */
-        "/etc/pki/tls/certs/ca-bundle.crt",   /* RHEL, Amazon Linux */
-        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora */
-        "/etc/ssl/ca-bundle.pem",                            /* SUSE */
-        "/etc/ssl/cert.pem",                                 /* Alpine */
-    };
-
-    for (size_t i = 0; i < sizeof(bundles) / sizeof(bundles[0]); i++)
-        if (access(bundles[i], R_OK) == 0)
-            (void)setenv("SSL_CERT_FILE", bundles[i], 0);
-    (void)setenv("SSL_CERT_DIR", "/etc/ssl/certs", 0);
-}
 
 __attribute__((constructor)) static void adapt_to_host(void)
 {
@@ -36,5 +16,4 @@ __attribute__((constructor)) static void adapt_to_host(void)
      * the first call can set NO_ATEXIT, which main explains. */
     CHECK(OPENSSL_init_crypto(
               OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ATEXIT, NULL) == 1);
-    find_system_cas();
 }

@@ -40,6 +40,8 @@ grpc_channel_credentials *credentials_new(const struct client_config *config,
 
     if (!tls)
         return core.grpc_insecure_credentials_create();
+    if (ca == NULL && !config->skip_verify)
+        ca = roots_path();
     options = core.grpc_tls_credentials_options_create();
     if (cert != NULL || ca != NULL) {
         grpc_tls_certificate_provider *files =

@@ -92,4 +92,9 @@ bool attempt_has_ended(struct attempt *attempt, uint64_t deadline_ns);
  * message. */
 int attempt_end(struct attempt *attempt, struct errmsg *msg);
 
+/* roots.c: returns the path of a PEM file with the system's CAs, which the first call reads.
+ * NULL leaves the choice to gRPC: there are none, /proc is missing, or
+ * GRPC_NOT_USE_SYSTEM_SSL_ROOTS is set. Any thread. */
+const char *roots_path(void);
+
 #endif

@@ -29,7 +29,6 @@ static bool set_get_options(CURL *curl, const struct http_get *request,
                             struct download *download)
 {
     CURLcode (*set)(CURL *, CURLoption, ...) = libcurl.curl_easy_setopt;
-    bool own_ca = request->ca_file != NULL && request->ca_file[0] != '\0';
     long verify = !request->skip_verify;
 
     return set(curl, CURLOPT_URL, request->url) == CURLE_OK &&
@@ -43,8 +42,7 @@ static bool set_get_options(CURL *curl, const struct http_get *request,
            set(curl, CURLOPT_CERTINFO, 1L) == CURLE_OK &&
            set(curl, CURLOPT_WRITEFUNCTION, append_download) == CURLE_OK &&
            set(curl, CURLOPT_WRITEDATA, download) == CURLE_OK &&
-           (!own_ca || set(curl, CURLOPT_CAPATH, NULL) == CURLE_OK) &&
-           set_file_option(curl, CURLOPT_CAINFO, request->ca_file) &&
+           libcurl_set_cas(curl, request->ca_file, false) &&
            set_file_option(curl, CURLOPT_SSLCERT, request->cert_file) &&
            set_file_option(curl, CURLOPT_SSLKEY, request->key_file);
 }

@@ -40,12 +40,9 @@ static int load_authorities(struct context *context, struct bytes pem,
     int err;
 
     if (file[0] == '\0') {
-        /* Parsing the system's CAs is slow, so they are loaded only if a remote
-         * certificate may have to be verified. */
-        if (settings_demand_cert(&context->settings) ||
-            !context->settings.skip_server_verify)
-            (void)X509_STORE_set_default_paths(context->store);
-        ERR_clear_error();
+        context->system_cas =
+            arena_alloc(&context->arena, sizeof(*context->system_cas));
+        system_cas_init(context->system_cas);
         return 0;
     }
     err = pem_read_authorities((struct pem_file){file, pem},
@@ -370,6 +367,8 @@ void context_unref(struct context *context)
     X509_STORE_free(context->store);
     sk_X509_pop_free(context->authorities, X509_free);
     sk_X509_CRL_pop_free(context->crls, X509_CRL_free);
+    if (context->system_cas != NULL)
+        system_cas_close(context->system_cas);
     arena_close(&context->arena);
     free(context);
 }

@@ -12,6 +12,9 @@
  * hello.c     versions and protocols that a client offers
  * verify.c    verifies certificates
  * chain.c     finds a path to a trusted CA
+ * system_cas.c decides which files hold the system's CAs
+ * ca_files.c  reads those files
+ * ca_set.c    keeps their certificates
  * crl.c       revocation lists
  * identity.c  extracts the names in a certificate
  * names.c     matches those names
@@ -21,10 +24,12 @@
 #ifndef CHORAD_TLS_INTERNAL_H
 #define CHORAD_TLS_INTERNAL_H
 
+#include "chorad/ca_set.h"
 #include "chorad/tls.h"
 
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
+#include <pthread.h>
 #include <stdatomic.h>
 
 #define DIGEST_BYTES 32
@@ -129,6 +134,29 @@ void pair_close(struct pair *pair);
 
 void groups_set(SSL_CTX *ctx);
 
+/* ---- ca_set.c ------------------------------------------------------------ */
+
+/* Adds a copy of a certificate, unless the set has it or it has no subject. Returns false
+ * if the set is full. */
+bool ca_set_add(struct ca_set *set, struct bytes der, bool has_trust_settings);
+
+/* ---- system_cas.c -------------------------------------------------------- */
+
+/* The system's CAs, which are read on first use. */
+struct system_cas {
+    pthread_mutex_t lock;
+    struct ca_set set;
+    uint64_t stale_ns; /* from then on, a use reads the files again */
+};
+
+struct chain_query;
+
+void system_cas_init(struct system_cas *cas);
+void system_cas_close(struct system_cas *cas);
+/* Calls ca_set_add_anchors for the query. Any thread; may block on disk I/O. */
+bool system_cas_add_anchors(struct system_cas *cas,
+                            const struct chain_query *query);
+
 /* ---- context.c ----------------------------------------------------------- */
 
 struct context {
@@ -138,6 +166,8 @@ struct context {
     SSL_CTX *server; /* NULL: outgoing connections only */
     SSL_CTX *client;
     X509_STORE *store;
+    /* NULL if there is a CA file. `store` receives those that verifications need. */
+    struct system_cas *system_cas;
     STACK_OF(X509) * authorities;
     STACK_OF(X509_CRL) * crls;
     int64_t expires_s[TLS_FILES_N];

@@ -67,7 +67,8 @@ static int refuse_chain(X509_STORE_CTX *ctx, const struct chain_result *result,
 
 /* On success the chain is stored in `ctx`. */
 static int check_chain(X509_STORE_CTX *ctx, const struct tls_session *session,
-                       int64_t now_s, struct errmsg *msg)
+                       const struct context *context, int64_t now_s,
+                       struct errmsg *msg)
 {
     struct chain_query query = {
         .store = X509_STORE_CTX_get0_store(ctx),
@@ -79,6 +80,9 @@ static int check_chain(X509_STORE_CTX *ctx, const struct tls_session *session,
     struct chain_result result;
 
     chain_find(&query, &result);
+    if (result.chain == NULL && context->system_cas != NULL &&
+        system_cas_add_anchors(context->system_cas, &query))
+        chain_find(&query, &result);
     if (result.chain == NULL)
         return refuse_chain(ctx, &result, now_s, msg);
     X509_STORE_CTX_set0_verified_chain(ctx, result.chain);
@@ -113,7 +117,7 @@ static int check_identity(X509_STORE_CTX *ctx, struct tls_session *session,
             err = refuse_as(ctx, X509_V_ERR_CERT_REJECTED);
     }
     if (err == 0)
-        err = check_chain(ctx, session, session->now_s, msg);
+        err = check_chain(ctx, session, session->context, session->now_s, msg);
     if (err < 0) {
         identity_free(identity);
         return err_wrap(msg, err, "tls: failed to verify certificate");
@@ -175,7 +179,7 @@ static int check_again(const struct tls_session *session,
 
     if (ctx != NULL &&
         X509_STORE_CTX_init(ctx, context->store, leaf, presented) == 1) {
-        err = check_chain(ctx, session, now_s, msg);
+        err = check_chain(ctx, session, context, now_s, msg);
         if (err == 0)
             err = check_revoked(ctx, context, msg);
     }

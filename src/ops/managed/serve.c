@@ -18,13 +18,8 @@ static int accept_joiner(const char *dir, struct line_conn *conn,
 {
     char *cert = mem_printf("%s/server.pem", dir);
     char *key = mem_printf("%s/server.key", dir);
-    /* skip_server_verify avoids loading the system's CAs. They are not needed,
-     * because this side only accepts connections and verifies no client
-     * certificate. */
-    const struct tls_settings settings = {.cert_file = cert,
-                                          .key_file = key,
-                                          .skip_server_verify = true,
-                                          .min_version = "TLS1.3"};
+    const struct tls_settings settings = {
+        .cert_file = cert, .key_file = key, .min_version = "TLS1.3"};
     struct tls *tls;
     int err = tls_open(&settings, clock_wall_s(), &tls, msg);
 

@@ -43,19 +43,6 @@ static struct curl_slist *make_header_list(const struct s3_message *message)
 #define SET(option, value)                                                     \
     (libcurl.curl_easy_setopt(s3->easy, option, value) == CURLE_OK)
 
-static bool set_ca_options(struct s3 *s3, const struct s3_channel *channel)
-{
-    /* The static build's libcurl has no built-in directory of system CAs, so
-     * the directory comes from this variable. */
-    const char *system_dir = getenv("SSL_CERT_DIR");
-
-    if (!SET(CURLOPT_CAINFO, channel->ca_file))
-        return false;
-    if (!channel->keeps_system_cas)
-        return SET(CURLOPT_CAPATH, (char *)NULL);
-    return system_dir == NULL || SET(CURLOPT_CAPATH, system_dir);
-}
-
 /* libcurl follows no redirects by default, so a redirect cannot send the
  * credentials to another host. */
 static bool set_connection_options(struct s3 *s3,
@@ -68,7 +55,8 @@ static bool set_connection_options(struct s3 *s3,
            SET(CURLOPT_USERAGENT, "chorad/" CHORAD_VERSION) &&
            SET(CURLOPT_BUFFERSIZE, 128L << 10) &&
            (!channel->no_proxy || SET(CURLOPT_PROXY, "")) &&
-           (channel->ca_file == NULL || set_ca_options(s3, channel));
+           libcurl_set_cas(s3->easy, channel->ca_file,
+                           channel->keeps_system_cas);
 }
 
 static bool set_request_options(struct s3 *s3, const struct s3_message *message,
