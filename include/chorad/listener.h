@@ -44,6 +44,9 @@ int listeners_add(struct listeners *listeners, const char *url,
 /* The port of the n-th listener; 0 for a unix socket. */
 uint16_t listeners_port(const struct listeners *listeners, size_t n);
 
+/* The same for the listener that was added last. */
+uint16_t listeners_last_port(const struct listeners *listeners);
+
 /* Stops listening; accepted connections are not affected. The loop calls
  * `closed` once all handles are closed, and frees `listeners`. */
 void listeners_close(struct listeners *listeners, void (*closed)(void *arg),

@@ -5,6 +5,7 @@
 
 #include "chorad/base/log.h"
 #include "chorad/base/mem.h"
+#include "listen.h"
 #include "settings.h"
 
 #include <stdlib.h>
@@ -41,6 +42,7 @@ struct port {
     struct client_ports *ports;
     struct speech *speech;
     const struct url *url; /* the first URL with this address */
+    uint16_t bound_port;
     bool plain;
     bool secure;
 };
@@ -219,6 +221,7 @@ static int listen_on_url(struct client_ports *ports,
         err = listeners_add(listeners, url->text, &target, msg);
         if (err < 0)
             return err;
+        port->bound_port = listeners_last_port(listeners);
         ports->n++;
     }
     port->secure = port->secure || url_has_tls(url);
@@ -237,18 +240,22 @@ static int listen_on_urls(struct client_ports *ports,
     for (size_t i = 0; i < urls->n; i++) {
         const struct url *url = &urls->items[i];
         int err = listen_on_url(ports, listeners, url, traffic, msg);
+        char *address;
 
         if (err < 0)
             return err;
+        address = app_bound_url(
+            url, find_port(ports, url, &ports->speeches[traffic])->bound_port);
         if (url_has_tls(url))
             log_info("serving client traffic securely",
                      LOG_STR("traffic", names[traffic]),
-                     LOG_STR("address", url->text));
+                     LOG_STR("address", address));
         else
             log_info("serving client traffic insecurely; this is strongly "
                      "discouraged!",
                      LOG_STR("traffic", names[traffic]),
-                     LOG_STR("address", url->text));
+                     LOG_STR("address", address));
+        free(address);
     }
     return 0;
 }

@@ -17,6 +17,7 @@
 #include "host_metrics.h"
 #include "host_names.h"
 #include "join_settings.h"
+#include "listen.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -425,12 +426,10 @@ int host_tasks_start(struct host_tasks *managed, struct node *node,
     if (err < 0)
         return err;
     for (size_t i = 0; i < managed->config->listen_join_urls.n; i++) {
-        const char *url = managed->config->listen_join_urls.items[i].text;
-
-        err = listeners_add(listeners, url, &target, msg);
+        err = app_listen(listeners, &managed->config->listen_join_urls.items[i],
+                         &target, "serving join requests", msg);
         if (err < 0)
             return err;
-        log_info("serving join requests", LOG_STR("address", url));
     }
     managed->node = node;
     managed->started_ns = clock_mono_ns();

@@ -2,6 +2,10 @@
 #include "listen.h"
 
 #include "chorad/base/log.h"
+#include "chorad/base/mem.h"
+
+#include <stdlib.h>
+#include <string.h>
 
 struct listeners *app_open_listeners(const struct config *config,
                                      uv_loop_t *loop)
@@ -13,6 +17,29 @@ struct listeners *app_open_listeners(const struct config *config,
     });
 }
 
+char *app_bound_url(const struct url *url, uint16_t bound_port)
+{
+    if (url_is_unix(url) || url->port != 0)
+        return mem_strdup(url->text);
+    return mem_printf("%.*s:%u", (int)(strrchr(url->text, ':') - url->text),
+                      url->text, bound_port);
+}
+
+int app_listen(struct listeners *listeners, const struct url *url,
+               const struct listener_target *target, const char *text,
+               struct errmsg *msg)
+{
+    int err = listeners_add(listeners, url->text, target, msg);
+    char *address;
+
+    if (err < 0)
+        return err;
+    address = app_bound_url(url, listeners_last_port(listeners));
+    log_info(text, LOG_STR("address", address));
+    free(address);
+    return 0;
+}
+
 int app_listen_for_peers(const struct config *config,
                          struct listeners *listeners,
                          struct listener_target plain,
@@ -20,12 +47,12 @@ int app_listen_for_peers(const struct config *config,
 {
     for (size_t i = 0; i < config->listen_peer_urls.n; i++) {
         const struct url *url = &config->listen_peer_urls.items[i];
-        int err = listeners_add(listeners, url->text,
-                                url_has_tls(url) ? &secure : &plain, msg);
+        int err =
+            app_listen(listeners, url, url_has_tls(url) ? &secure : &plain,
+                       "serving peer traffic", msg);
 
         if (err < 0)
             return err;
-        log_info("serving peer traffic", LOG_STR("address", url->text));
     }
     return 0;
 }

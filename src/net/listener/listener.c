@@ -70,6 +70,11 @@ uint16_t listeners_port(const struct listeners *listeners, size_t n)
     return 0;
 }
 
+uint16_t listeners_last_port(const struct listeners *listeners)
+{
+    return listeners_port(listeners, listeners->listeners_n - 1);
+}
+
 static void one_handle_less(struct listeners *listeners)
 {
     /* libuv uses a handle until its close callback has run, so the memory is

@@ -4,6 +4,8 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* For this long after startup, a member that reaches a majority shortens its
@@ -12,10 +14,34 @@
 
 /* ---- leader changes ---- */
 
+/* Logs the change in the words of etcd's Raft library, which alerts and diagnostic scripts
+ * search for. */
+static void log_leader_as_etcd(const struct engine *engine, uint64_t before,
+                               uint64_t leader)
+{
+    char change[64];
+    char text[128];
+
+    if (leader == RAFT_NONE)
+        (void)snprintf(change, sizeof(change), "lost leader %" PRIx64, before);
+    else if (before == RAFT_NONE)
+        (void)snprintf(change, sizeof(change), "elected leader %" PRIx64,
+                       leader);
+    else
+        (void)snprintf(change, sizeof(change),
+                       "changed leader from %" PRIx64 " to %" PRIx64, before,
+                       leader);
+    (void)snprintf(text, sizeof(text),
+                   "raft.node: %" PRIx64 " %s at term %" PRIu64,
+                   engine->config.member_id, change, engine->term);
+    log_info(text);
+}
+
 static void leader_changed(struct engine *engine, uint64_t leader, bool self)
 {
     uint64_t before = engine->leader;
 
+    log_leader_as_etcd(engine, before, leader);
     engine->leader = leader;
     if (leader == RAFT_NONE) {
         log_warn("lost leader", LOG_HEX("former-leader-id", before),
