@@ -19,6 +19,7 @@
 
 static atomic_int min_level = LOG_INFO;
 static atomic_bool as_json = true;
+static atomic_bool is_reopen_wanted;
 
 /* Guards the outputs and keeps lines whole. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -103,6 +104,45 @@ int log_set_rotated(const char *const *names, size_t n,
 int log_set_outputs(const char *const *names, size_t n, size_t *bad)
 {
     return log_set_rotated(names, n, NULL, bad);
+}
+
+/* The results are logged after all files are open, so that each new file gets them. */
+bool log_reopen(void)
+{
+    struct result {
+        char *path;
+        int err;
+        struct errmsg msg;
+    } * results;
+    size_t n = 0;
+
+    pthread_mutex_lock(&lock);
+    results = mem_zalloc((n_outputs + 1) * sizeof(*results));
+    for (size_t i = 0; i < n_outputs; i++) {
+        if (!log_file_can_reopen(&outputs[i]))
+            continue;
+        results[n].path = mem_strdup(outputs[i].path);
+        results[n].err = log_file_reopen(&outputs[i], &results[n].msg);
+        n++;
+    }
+    pthread_mutex_unlock(&lock);
+    for (size_t i = 0; i < n; i++) {
+        if (results[i].err < 0)
+            log_warn("failed to reopen the log file, so lines still go to the "
+                     "old one; correct the path and send SIGHUP again",
+                     LOG_STR("path", results[i].path),
+                     LOG_STR("error", results[i].msg.text));
+        else
+            log_info("reopened the log file", LOG_STR("path", results[i].path));
+        free(results[i].path);
+    }
+    free(results);
+    return n > 0;
+}
+
+void log_reopen_later(void)
+{
+    atomic_store(&is_reopen_wanted, true);
 }
 
 /* Formats the local time with microseconds and a zone: "Z" for UTC, otherwise
@@ -201,6 +241,8 @@ void log_write(enum log_level level, const char *file, int line,
         .n_fields = n,
     };
 
+    if (atomic_exchange(&is_reopen_wanted, false))
+        (void)log_reopen();
     print_time(ts, sizeof(ts));
     (void)snprintf(caller, sizeof(caller), "%s:%d", short_path(file), line);
     log_text_init(&text);

@@ -119,6 +119,39 @@ void log_file_close(struct log_file *file)
     *file = (struct log_file){.fd = -1};
 }
 
+bool log_file_can_reopen(const struct log_file *file)
+{
+    return file->path != NULL && file->piece == 0;
+}
+
+int log_file_reopen(struct log_file *file, struct errmsg *msg)
+{
+    struct stat old;
+    struct stat now;
+    int fd;
+
+    if (fstat(file->fd, &old) != 0)
+        return err_errno(msg, errno, "fstat");
+    /* An unmoved file is kept, because the process may have lost the right to open it. */
+    if (stat(file->path, &now) == 0 && now.st_dev == old.st_dev &&
+        now.st_ino == old.st_ino)
+        return 0;
+    /* Without O_NONBLOCK, a FIFO at the path would block every thread that logs. */
+    fd = open(file->path,
+              O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY | O_CLOEXEC,
+              old.st_mode & 0777);
+    if (fd < 0)
+        return err_errno(msg, errno, "open");
+    if (piece_bytes(fd) != 0) {
+        (void)close(fd);
+        return err_set(msg, ERR_INVALID, "it is no longer a regular file");
+    }
+    (void)close(file->fd);
+    file->fd = fd;
+    file->torn = false;
+    return 0;
+}
+
 /* Waits for the output, and returns false once the time allowed for this second
  * is used up. `refused` means that a write has failed with EAGAIN. In that case
  * the function sleeps for 1 ms instead of polling, because a terminal that

@@ -41,6 +41,12 @@ int log_file_open(struct log_file *file, const char *output,
                   const struct log_rotator *rotator);
 void log_file_close(struct log_file *file);
 
+/* Whether the output is a regular file that was opened by its path. */
+bool log_file_can_reopen(const struct log_file *file);
+/* Switches such an output to the file that has its path now. A missing file is created with
+ * the mode of the old one. After an error, the old file stays open. */
+int log_file_reopen(struct log_file *file, struct errmsg *msg);
+
 /* Writes a line of `len` bytes, rotating the file first if it is full. A
  * regular file normally gets one write(2); any other output gets pieces of at
  * most PIPE_BUF bytes. The rest of a line that cannot be written, or that the

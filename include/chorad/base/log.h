@@ -87,6 +87,13 @@ struct log_rotator {
 int log_set_rotated(const char *const *outputs, size_t n,
                     const struct log_rotator *rotator, size_t *bad);
 
+/* Opens each output that is a regular file again by its path, so that another program can
+ * rotate it, and logs the result. After a failure, lines still go to the old file. Returns
+ * false if no output is such a file. */
+bool log_reopen(void);
+/* Makes the next line call log_reopen first. Safe in a signal handler. */
+void log_reopen_later(void);
+
 /* Writes the line regardless of the level; one write(2) per output. */
 void log_write(enum log_level level, const char *file, int line,
                const char *msg, const struct log_field *fields, size_t n);

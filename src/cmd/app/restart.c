@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -62,6 +63,8 @@ _Noreturn void app_restart(void)
         argv[argc] = (char *)text.data + at;
     log_info("restarting in place");
     close_files_on_exec();
+    /* exec resets a handler to the default action, which would end the process. */
+    (void)signal(SIGHUP, SIG_IGN);
     (void)execv(program_path(path), argv);
     log_fatal("failed to restart; start the member again",
               LOG_STR("error", strerror(errno)));

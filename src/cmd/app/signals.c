@@ -23,10 +23,10 @@
 /* etcd, as a Go program, also survives most of the signals that are ignored
  * here. SIGHUP is a notable exception: it terminates etcd. */
 const struct signal_row signals_table[] = {
-    /* With TLS, SIGHUP reloads the certificates instead; see on_signal. */
+    /* SIGHUP is ignored only if it has nothing to do; see on_signal. */
     {SIGHUP, SIGHUP, SIGNAL_LOGGED,
-     "SIGHUP reloads only certificates, and TLS is not configured; restart the "
-     "member to change settings"},
+     "SIGHUP only reopens log files and reloads certificates, and neither is "
+     "configured; restart the member to change settings"},
     {SIGINT, SIGINT, SIGNAL_STOP, "Ctrl-C"},
     /* SIGQUIT (Ctrl-\) is sent to find out what a process is doing. etcd also
      * exits immediately, with a stack dump and status 2. */
@@ -84,6 +84,13 @@ static void end_at_once(int signum)
     _exit(0);
 }
 
+/* Handles SIGHUP outside the main loop. A startup can wait for other members for days. */
+static void reopen_log_later(int signum)
+{
+    (void)signum;
+    log_reopen_later();
+}
+
 static void set_action(int signum, enum signal_rule rule)
 {
     struct sigaction action = {.sa_handler =
@@ -91,6 +98,9 @@ static void set_action(int signum, enum signal_rule rule)
 
     if (rule == SIGNAL_DEFAULT)
         return;
+    if (signum == SIGHUP)
+        action = (struct sigaction){.sa_handler = reopen_log_later,
+                                    .sa_flags = SA_RESTART};
     CHECK(sigaction(signum, &action, NULL) == 0);
 }
 
@@ -107,12 +117,13 @@ static void on_signal(uv_signal_t *handle, int signum)
 {
     struct signals *signals = handle->data;
     const struct signal_row *row = signals_row(signum);
+    bool has_log_file = signum == SIGHUP && log_reopen();
 
     if (row->rule == SIGNAL_STOP)
         signals->stop(signals->arg, signum);
     else if (signum == SIGHUP && signals->reload != NULL)
         signals->reload(signals->arg);
-    else
+    else if (!has_log_file)
         log_warn("ignored a signal", LOG_STR("signal", strsignal(signum)),
                  LOG_STR("reason", row->why));
 }

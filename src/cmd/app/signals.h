@@ -30,7 +30,8 @@ extern const size_t signals_rows;
 const struct signal_row *signals_row(int signum);
 
 /* Installs the actions for the time before signals_listen and after signals_close.
- * Ignored signals are ignored, and stop signals exit immediately with status 0.
+ * Ignored signals are ignored, SIGHUP reopens the log files before the next line, and
+ * stop signals exit immediately with status 0.
  * Nothing needs a graceful shutdown then, and the default action would not terminate
  * PID 1 of a container. */
 void signals_begin(void);
@@ -41,8 +42,8 @@ enum { SIGNALS_HEARD = 5 };
 struct signals {
     uv_signal_t handles[SIGNALS_HEARD];
     void (*stop)(void *arg, int signum);
-    /* Handles SIGHUP; may be set after signals_listen. NULL: SIGHUP is logged and
-     * ignored. */
+    /* Runs on SIGHUP, after the log files are reopened. May be NULL, and may be set
+     * after signals_listen. */
     void (*reload)(void *arg);
     void *arg;
 };
