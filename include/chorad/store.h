@@ -84,8 +84,8 @@ struct store_config {
     uint64_t check_later;
     /* A larger file does not fit into the page cache; see store_prefetch. 0: any fits. */
     uint64_t cache_bytes;
-    /* While another process reads the file, periodic flushes wait until this many bytes
-     * are queued, so that its copy is consistent. 0: they do not wait. */
+    /* While another process has the file open, periodic flushes wait until this many
+     * bytes are queued, so that its copy is consistent. 0: they do not wait. */
     uint64_t copy_hold_bytes;
 
     /* Optional. Called on the flush thread before each batch. Blocks until the entries of

@@ -266,10 +266,16 @@ enum flush_state {
 
 /* Flush thread only. */
 struct store_hold {
-    int fd;                  /* inotify; -1: flushes are never delayed */
-    uint64_t reads_until_ns; /* another process counts as reading until then */
-    uint64_t first_commit;   /* the last transaction when it opened the file */
-    bool has_warned;         /* of that process's copy */
+    int fd; /* inotify; -1: flushes are never delayed */
+    /* The commits since startup, and the file and transaction of the last count. */
+    uint64_t commits;
+    const struct store_env *env;
+    uint64_t txn;
+    /* The other processes that have the file open, unless their copies are ruined. */
+    uint64_t readers;
+    uint64_t oldest_open; /* `commits` when the first of them opened it */
+    uint64_t newest_open; /* and when the last did */
+    bool has_warned;      /* no process has opened it since the warning */
 };
 
 struct store_metrics {

@@ -16,11 +16,9 @@ import (
 func beginCopy(t *testing.T, s *harness.Server) (finish func() string) {
 	t.Helper()
 	flush(t, s)
-	file, err := os.Open(filepath.Join(s.DataDir, database))
-	harness.Must(t, err)
-	t.Cleanup(func() { file.Close() })
+	file := openDatabase(t, s)
 	head := make([]byte, 2*os.Getpagesize())
-	_, err = io.ReadFull(file, head)
+	_, err := io.ReadFull(file, head)
 	harness.Must(t, err)
 	return func() string {
 		rest, err := io.ReadAll(file)
@@ -45,9 +43,7 @@ const copyWarning = "its copy may be unusable"
 // keepReading reads the running member's database until the test ends.
 func keepReading(t *testing.T, s *harness.Server) {
 	t.Helper()
-	file, err := os.Open(filepath.Join(s.DataDir, database))
-	harness.Must(t, err)
-	t.Cleanup(func() { file.Close() })
+	file := openDatabase(t, s)
 	go func() {
 		for {
 			if _, err := file.ReadAt(make([]byte, 1), 0); err != nil {
@@ -75,20 +71,89 @@ func TestReaderDelaysBoundedWrites(t *testing.T) {
 	s.AwaitLog(t, copyWarning)
 }
 
-func TestIdleReaderDelaysNoFlush(t *testing.T) {
-	t.Parallel()
-	s := harness.Start(t, harness.Options{})
-	beginCopy(t, s)
+// writeFor makes one small write after another for this long. Each could be a commit.
+func writeFor(t *testing.T, s *harness.Server, duration time.Duration) {
+	t.Helper()
+	for i, end := 1000, time.Now().Add(duration); time.Now().Before(end); i++ {
+		fill(t, s, i, i+1, 100)
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+func openDatabase(t *testing.T, s *harness.Server) *os.File {
+	t.Helper()
+	file, err := os.Open(filepath.Join(s.DataDir, database))
+	harness.Must(t, err)
+	t.Cleanup(func() { file.Close() })
+	return file
+}
+
+// awaitPeriodicFlush makes a write, and waits until it has reached the database.
+func awaitPeriodicFlush(t *testing.T, s *harness.Server) {
+	t.Helper()
 	size := func() int64 {
 		info, err := os.Stat(filepath.Join(s.DataDir, database))
 		harness.Must(t, err)
 		return info.Size()
 	}
 	before := size()
-	fill(t, s, 0, 1, 200_000)
+	fill(t, s, 0, 1, 500_000)
 	// Within the full patience, the database can also change for another reason.
 	if !harness.Eventually(harness.Patience()/2, func() bool { return size() > before }) {
 		t.Fatal("the write has not been flushed")
+	}
+}
+
+// cp copies a file in one system call, so a slow one shows no sign of life until it ends.
+func TestSlowCopy(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Args: []string{"--backend-batch-limit=1"}})
+	fill(t, s, 0, 20, 100)
+	finish := beginCopy(t, s)
+	writeFor(t, s, 5*time.Second)
+	restore(t, finish(), harness.New(t, harness.Options{})).Expect(t, 0, "restored revision 21 ")
+	awaitPeriodicFlush(t, s)
+}
+
+// inotify merges equal events while the member is idle.
+func TestCopyBesideOtherReaders(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Args: []string{"--backend-batch-limit=1"}})
+	fill(t, s, 0, 20, 100)
+	call(t, s, "maintenance/defragment", "{}", &struct{}{})
+	flush(t, s)
+	early, late := openDatabase(t, s), openDatabase(t, s)
+	finish := beginCopy(t, s)
+	last := openDatabase(t, s)
+	early.Close()
+	late.Close()
+	fill(t, s, 20, 100, 100)
+	last.Close()
+	fill(t, s, 100, 200, 100)
+	restore(t, finish(), harness.New(t, harness.Options{})).Expect(t, 0, "restored revision 21 ")
+	awaitPeriodicFlush(t, s)
+	if strings.Contains(s.Log(), copyWarning) {
+		t.Error("the member warns of a consistent copy")
+	}
+}
+
+func TestPermanentReaderDelaysFlushesOnce(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Args: []string{"--backend-batch-limit=1"}})
+	openDatabase(t, s)
+	for i := range 10 {
+		fill(t, s, i, i+1, 100)
+		flush(t, s)
+	}
+	s.AwaitLog(t, copyWarning)
+	awaitPeriodicFlush(t, s)
+
+	finish := beginCopy(t, s)
+	fill(t, s, 20, 100, 100)
+	restore(t, finish(), harness.New(t, harness.Options{})).Expect(t, 0, "restored revision 12 ")
+	awaitPeriodicFlush(t, s)
+	if n := strings.Count(s.Log(), copyWarning); n != 1 {
+		t.Errorf("%d warnings, want 1", n)
 	}
 }
 
