@@ -54,8 +54,7 @@ enum protojson_found protojson_scan_end(const struct protojson_scan *scan,
 /* ---- from JSON ------------------------------------------------------ */
 
 /* The limit on members and array elements in a message, at all depths. Empty
- * ones take two bytes but as much time as others. Only a transaction needs
- * many, so a message with more gets etcd's "too many operations" error. */
+ * ones take two bytes but as much time as others. */
 #define PROTOJSON_VALUES_MAX ((size_t)128 * 1024)
 
 /* Converts the first value in `json` and appends the wire bytes to `wire`.

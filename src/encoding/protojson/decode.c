@@ -318,6 +318,21 @@ static void explain(const ProtobufCMessageDescriptor *type, struct bytes json,
         buf_printf(error, "invalid JSON");
 }
 
+/* A transaction's error begins with etcd's, by which a client knows to split it. */
+static void explain_value_limit(const ProtobufCMessageDescriptor *type,
+                                struct buf *error)
+{
+    bool is_txn = strcmp(type->short_name, "TxnRequest") == 0;
+
+    if (is_txn)
+        buf_printf(error, "%s: ", err_text(ERR_TOO_MANY_OPS));
+    buf_printf(error,
+               "the JSON request exceeds the limit of %zu values (object "
+               "members and array elements)%s; split the request, or use gRPC",
+               PROTOJSON_VALUES_MAX,
+               is_txn ? ", which --max-txn-ops does not raise" : "");
+}
+
 static struct bytes skip_space(struct bytes json)
 {
     /* Empty input may have a NULL pointer, and arithmetic on NULL is
@@ -343,7 +358,7 @@ int protojson_to_wire(const ProtobufCMessageDescriptor *type, struct bytes json,
     /* Skip explain for input with too many values, because it would scan all of
      * that input again. */
     if (err == ERR_TOO_MANY_OPS)
-        buf_printf(error, "%s", err_text(err));
+        explain_value_limit(type, error);
     else
         explain(type, json, wire, error);
     return ERR_INVALID;

@@ -190,7 +190,11 @@ static void values_are_bounded(void **state)
         protojson_to_wire(TXN, bytes_of(json.data, json.len), &wire, &error),
         ERR_INVALID);
     assert_int_equal(wire.len, 2 * (PROTOJSON_VALUES_MAX - 1));
-    assert_text(&error, "etcdserver: too many operations in txn request");
+    assert_text(&error,
+                "etcdserver: too many operations in txn request: the JSON "
+                "request exceeds the limit of 131072 values (object members "
+                "and array elements), which --max-txn-ops does not raise; "
+                "split the request, or use gRPC");
     buf_close(&json);
     buf_close(&wire);
     buf_close(&error);

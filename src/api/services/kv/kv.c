@@ -7,6 +7,9 @@
 #include "read.h"
 #include "services/access.h"
 
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/log_rate.h"
 #include "chorad/codec.h"
 
 /* ---- writes ---- */
@@ -133,6 +136,21 @@ static ProtobufCBinaryData first_txn_key(const Etcdserverpb__TxnRequest *req)
     }
 }
 
+/* Logs which of chorad's own limits a transaction exceeds, and returns the error for it.
+ * The error cannot name the limit, because etcd's Go client recognizes it by its whole
+ * text. */
+static int exceed_txn_limit(const char *limit)
+{
+    static struct log_rate rate;
+    uint64_t others;
+
+    if (log_rate_allows(&rate, clock_mono_ns(), &others))
+        log_warn("refused a transaction with too many operations; split it",
+                 LOG_STR("limit", limit),
+                 LOG_U64("others-since-last-line", others));
+    return ERR_TOO_MANY_OPS;
+}
+
 static void start_txn(struct rpc_call *call, Etcdserverpb__TxnRequest *req)
 {
     int64_t left = COMPARED_MAX;
@@ -147,7 +165,8 @@ static void start_txn(struct rpc_call *call, Etcdserverpb__TxnRequest *req)
      * before any compare is evaluated. */
     else if (!may_compare(call, req, &left) &&
              access_txn(call, req, &access) == 0)
-        rpc_fail(call, ERR_TOO_MANY_OPS);
+        rpc_fail(call, exceed_txn_limit(
+                           "compares of 1,000,000 keys or 125,000 values"));
     else
         call_propose(call, SERVICE_TXN, REQUEST_TXN, call->request);
 }
@@ -163,11 +182,13 @@ static int check_txn_size(const struct rpc_call *call)
 {
     int err = codec_txn_depth(call->request);
 
+    if (err == ERR_TOO_MANY_OPS)
+        return exceed_txn_limit("511 levels of nested transactions");
     if (err < 0)
         return err;
     return codec_txn_ops(call->request) / TXN_OPS_FACTOR >
                    services_of(call)->config.max_txn_ops
-               ? ERR_TOO_MANY_OPS
+               ? exceed_txn_limit("100 times --max-txn-ops in all levels")
                : 0;
 }
 
