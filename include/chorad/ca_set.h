@@ -8,7 +8,7 @@
  * Where a variable is unset or empty, OpenSSL's built-in location is read as well.
  *
  * Reading never fails. It skips damaged PEM blocks, and everything that is not a readable
- * regular file. It blocks on disk I/O, and takes a few milliseconds on a usual host,
+ * regular file, but SSL_CERT_FILE may be a pipe. It blocks on disk I/O, and takes a few milliseconds on a usual host,
  * because a certificate is parsed only when it is needed. */
 #ifndef CHORAD_CA_SET_H
 #define CHORAD_CA_SET_H

@@ -66,6 +66,9 @@ static void read_cluster(struct store *store)
         CHECK(cluster_check(cluster, &change, n) < 0);
         free(json);
     }
+    struct raft_conf_state saved = {0};
+    (void)cluster_load_conf_state(cluster, &saved, &msg);
+    raft_conf_state_close(&saved);
     free(cluster_v2_store(cluster));
     (void)cluster_follow_version(cluster);
     cluster_conf_state(cluster, &voters, &n_voters, &learners, &n_learners);

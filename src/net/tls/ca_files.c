@@ -1,12 +1,15 @@
 /* Reads CA certificates from files and directories that may hold anything. */
 #include "internal.h"
 
+#include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -44,10 +47,9 @@ static size_t find_begin_line(struct bytes text, size_t from)
     return text.len;
 }
 
-/* Each block has its own reader, so that a damaged one hides no other. Returns false if
- * the set is full. */
-static bool add_ca_blocks(struct ca_set *set, struct bytes text,
-                          bool takes_openssl_types)
+/* Each block has its own reader, so that a damaged one hides no other. */
+bool ca_set_add_pem(struct ca_set *set, struct bytes text,
+                    bool takes_openssl_types)
 {
     bool fits = true;
 
@@ -98,7 +100,7 @@ static bool read_ca_file(struct ca_set *set, const char *path,
     len = read(fd, text, size);
     (void)close(fd);
     if (len > 0 &&
-        !add_ca_blocks(set, bytes_of(text, (size_t)len), takes_openssl_types))
+        !ca_set_add_pem(set, bytes_of(text, (size_t)len), takes_openssl_types))
         warn_of_ca_limit(path);
     /* The file may hold a private key. */
     OPENSSL_cleanse(text, size);
@@ -110,6 +112,51 @@ bool ca_set_read_file(struct ca_set *set, const char *path)
 {
     return read_ca_file(set, path, true);
 }
+
+/* ---- a pipe in SSL_CERT_FILE, as the shell makes for <(command) ---- */
+
+#define PIPE_WAIT_NS (5 * NS_PER_S)
+
+/* A pipe can be read only once, so its text is kept for the life of the process. */
+static struct buf piped_text;
+
+/* Without a writer, the first read returns 0. */
+static void read_ca_pipe(void)
+{
+    const char *path = getenv("SSL_CERT_FILE");
+    uint64_t end_ns = clock_mono_ns() + PIPE_WAIT_NS;
+    struct pollfd in = {.events = POLLIN};
+    struct stat file;
+
+    if (path == NULL || stat(path, &file) != 0 || !S_ISFIFO(file.st_mode))
+        return;
+    in.fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (in.fd < 0)
+        return;
+    while (piped_text.len < CA_SET_FILE_BYTES_MAX && clock_mono_ns() < end_ns) {
+        uint8_t piece[4096];
+        ssize_t len = read(in.fd, piece, sizeof(piece));
+
+        if (len > 0)
+            buf_append(&piped_text, piece, (size_t)len);
+        else if (len < 0 && errno == EAGAIN)
+            (void)poll(&in, 1, 100);
+        else
+            break;
+    }
+    (void)close(in.fd);
+}
+
+void ca_set_read_piped(struct ca_set *set)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    (void)pthread_once(&once, read_ca_pipe);
+    if (!ca_set_add_pem(set, bytes_of(piped_text.data, piped_text.len), true))
+        warn_of_ca_limit("SSL_CERT_FILE");
+}
+
+/* ---- directories ---- */
 
 /* Go ignores OpenSSL's "TRUSTED CERTIFICATE" blocks, and OpenSSL reads only the files with
  * hash names. Such blocks in other files stay ignored, because Red Hat's

@@ -140,6 +140,15 @@ void groups_set(SSL_CTX *ctx);
  * if the set is full. */
 bool ca_set_add(struct ca_set *set, struct bytes der, bool has_trust_settings);
 
+/* ---- ca_files.c ---------------------------------------------------------- */
+
+/* Adds the certificates in PEM text. Returns false if the set is full. */
+bool ca_set_add_pem(struct ca_set *set, struct bytes text,
+                    bool takes_openssl_types);
+/* Adds the certificates of SSL_CERT_FILE if that is a pipe. The first call can wait 5
+ * seconds for its writer. */
+void ca_set_read_piped(struct ca_set *set);
+
 /* ---- system_cas.c -------------------------------------------------------- */
 
 /* The system's CAs, which are read on first use. */

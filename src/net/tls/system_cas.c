@@ -36,7 +36,8 @@ void ca_set_read_system(struct ca_set *set)
     const char *dirs = getenv("SSL_CERT_DIR");
 
     if (file != NULL && file[0] != '\0') {
-        (void)ca_set_read_file(set, file);
+        if (!ca_set_read_file(set, file))
+            ca_set_read_piped(set);
     } else {
         (void)ca_set_read_default_bundle(set);
         (void)ca_set_read_file(set, X509_get_default_cert_file());

@@ -11,6 +11,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"math/big"
 	"net"
 	"os"
@@ -124,6 +125,16 @@ func launchClient(t *testing.T, name string, ca testCA, env []string, flags ...s
 	return s, verdicts
 }
 
+// pipeWith returns the path of a pipe that holds the text, like the shell's <(command).
+func pipeWith(t *testing.T, text string) string {
+	r, w, err := os.Pipe()
+	harness.Must(t, err)
+	t.Cleanup(func() { r.Close() })
+	_, err = w.WriteString(text)
+	harness.Must(t, errors.Join(err, w.Close()))
+	return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), r.Fd())
+}
+
 func nextVerdict(t *testing.T, s *harness.Server, verdicts <-chan bool) bool {
 	t.Helper()
 	select {
@@ -178,6 +189,7 @@ func TestSystemCAs(t *testing.T) {
 		expectTrust(t, true, name, inFile, variables)
 		expectTrust(t, true, name, inDir, variables)
 		expectTrust(t, true, name, inDefault, []string{"SSL_CERT_FILE=/etc/ssl/certs/a-fifo"})
+		expectTrust(t, true, name, inFile, []string{"SSL_CERT_FILE=" + pipeWith(t, inFile.pem)})
 		expectTrust(t, false, name, unknown, variables)
 		if client.caFlag != "" {
 			expectTrust(t, false, name, inFile, variables, client.caFlag, otherCA)
