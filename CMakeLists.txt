@@ -170,7 +170,8 @@ chorad_module(cmd_certs cli managed DIR certs HEADERS cmd/certs.h)
 chorad_module(cmd_check offline lease auth DIR check HEADERS cmd/check.h)
 chorad_module(cmd_snapshot cmd_check replay DIR snapshot HEADERS cmd/snapshot.h)
 chorad_module(cmd_recover cmd_check recovery DIR recover HEADERS cmd/recover.h)
-chorad_module(cmd_doctor cmd_check doctor curl_client managed DIR doctor HEADERS cmd/doctor.h)
+chorad_module(cmd_doctor cmd_check doctor member_status curl_client managed
+  DIR doctor HEADERS cmd/doctor.h)
 chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
 chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
 chorad_module(cmd_cluster cmd_snapshot cmd_backup managed app objstore filter quota_fit

@@ -101,6 +101,31 @@ struct doctor_details {
     char text[4096];
 };
 
+/* One member, as a member list describes it. */
+struct doctor_listed {
+    uint64_t id;
+    bool learner;
+    struct doctor_text name;
+    struct doctor_text peer_urls; /* separated by commas */
+};
+
+/* One sample of a member's own member list. */
+struct doctor_list {
+    const struct doctor_listed *entries; /* borrowed; NULL: it was not read */
+    size_t count;                        /* at most DOCTOR_MEMBERS_MAX */
+    /* The member is a learner whose peer port cannot be read. The only entry is its own,
+     * and has no peer URLs. */
+    bool role_only;
+    /* Its applied index before and after the list was read. */
+    uint64_t applied_before;
+    uint64_t applied_after;
+    uint64_t leader;          /* 0: it has none */
+    struct doctor_text error; /* why it was not read, or has only the role */
+};
+
+/* A member's list is steady once this many consecutive samples are equal. */
+#define DOCTOR_LIST_SAMPLES 3
+
 struct doctor_member {
     uint64_t id;
     struct doctor_text name;      /* "": it has never started */
@@ -114,6 +139,8 @@ struct doctor_member {
     struct doctor_text
         foreign_url; /* it advertises this, but another member responds there */
     bool learner;
+    bool unlisted; /* the list that the other checks rely on does not have it */
+    bool runs_etcd; /* false if that is not certain */
     bool reachable; /* it serves requests */
     bool in_ca_dir; /* the cluster's `ca_dir` has its certificates */
     bool is_local;  /* the collector runs on this managed host */
@@ -125,6 +152,14 @@ struct doctor_member {
     bool has_hash;
     uint32_t hash;
     int64_t compact_revision;
+    /* Set by doctor_add_list_sample: the latest sample, the one before it, and the number
+     * of consecutive samples that have the latest list. */
+    struct doctor_list list;
+    struct doctor_list previous_list;
+    unsigned equal_samples;
+    /* It has never started, but a chorad member with this ID runs at its peer URL, and is
+     * missing from its own list. Such a member serves no clients. 0: there is none. */
+    uint64_t stranger_id;
     /* Bounds on the offset of its clock from the collector's. */
     bool has_clock;
     double clock_min_s;
@@ -165,13 +200,14 @@ struct doctor_users {
     size_t host_count;
 };
 
-/* About 460 kB. Zeroed memory is an empty cluster. */
+/* About 500 kB. Zeroed memory is an empty cluster. */
 struct doctor_cluster {
     struct doctor_member members[DOCTOR_MEMBERS_MAX];
     size_t member_count;
     struct doctor_text
         dead_endpoint;    /* one that did not respond, with the reason */
     bool members_unknown; /* the list has only those that responded */
+    bool compares_lists;  /* the collector reads each member's own list */
     double now_s;         /* Unix time */
     enum doctor_auth auth;
     struct doctor_users users;
@@ -208,6 +244,15 @@ void doctor_add_url(struct doctor_member *member, const char *url, bool peer);
 void doctor_add_urls(struct doctor_member *member, char *const *client_urls,
                      char *const *peer_urls);
 
+/* Records a sample of the member's own list, or the failure to read one. */
+void doctor_add_list_sample(struct doctor_member *member,
+                            const struct doctor_list *list);
+/* Whether the latest samples differ or show a fault. Only then are further ones needed. */
+bool doctor_lists_are_suspect(const struct doctor_cluster *cluster);
+/* If the lists have a lasting difference and one of them is probably right, takes the
+ * members' roles and peer URLs from that one. Call it after all facts have been added. */
+void doctor_adopt_right_list(struct doctor_cluster *cluster);
+
 /* Whether "chorad cluster" has set the cluster up. Call it after adding the members' facts. */
 bool doctor_is_managed(const struct doctor_cluster *cluster);
 /* Records one of the cluster's users, if it is root or a host's identity. */
@@ -228,6 +273,8 @@ void doctor_set_details(struct doctor_member *member, const char *text);
 void doctor_read_metrics(struct doctor_member *member, struct bytes page);
 /* Whether the details come from the member with its `id`. */
 bool doctor_details_are_own(const struct doctor_member *member);
+/* The ID of the member that has reported the untrusted details, or 0. Accepts NULL. */
+uint64_t doctor_id_in_details(const char *text);
 /* The chorad release that the page names, or "". */
 struct doctor_text doctor_read_release(struct bytes page);
 /* The metrics of the facts in their order, then those of the details, then NULL. */

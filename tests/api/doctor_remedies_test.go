@@ -19,9 +19,12 @@ import (
 // TestDoctorRemedies runs the scenarios of testdata/manual/doctor.sh on the manual's hosts.
 func TestDoctorRemedies(t *testing.T) {
 	t.Parallel()
-	for _, scenario := range []string{"quorum", "settings", "space", "certificates"} {
+	for _, scenario := range []string{"quorum", "settings", "space", "certificates", "members"} {
 		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
+			if scenario == "members" {
+				harness.ReleaseOnly(t)
+			}
 			script := &manualScript{t: t, dir: harness.Memory(t)}
 
 			if scenario == "space" {

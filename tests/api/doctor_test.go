@@ -133,7 +133,7 @@ func TestDoctorSoundCluster(t *testing.T) {
 		return d.code == 0 && d.skipped() == ""
 	}) || !pollDoctor(func() bool {
 		d = askConsole()
-		return len(d.Findings) == 0 && d.skipped() == "hashes"
+		return len(d.Findings) == 0 && d.skipped() == "members hashes"
 	}) {
 		t.Errorf("%+v", d)
 	}

@@ -21,6 +21,30 @@ static struct doctor_member *add_member(const char *text)
     return member;
 }
 
+/* One of the input's last bytes for each member selects its entries, their roles and its
+ * applied index. */
+static void add_lists(struct bytes input, const char *text)
+{
+    static struct doctor_listed entries[3][3];
+
+    cluster.compares_lists = true;
+    for (size_t i = 0; i < cluster.member_count && i < input.len; i++) {
+        unsigned bits = input.data[input.len - 1 - i];
+        struct doctor_list list = {.entries = entries[i],
+                                   .applied_before = bits >> 7,
+                                   .applied_after = bits >> 7,
+                                   .leader = bits >> 6 & 1 ? i : 1};
+
+        for (unsigned id = 0; id < 3; id++)
+            if (bits >> id & 1)
+                entries[i][list.count++] = (struct doctor_listed){
+                    id, bits >> (3 + id) & 1, doctor_text_of(text),
+                    doctor_text_of(id == 0 ? "http://m1:2380" : text)};
+        for (int n = 0; n < DOCTOR_LIST_SAMPLES; n++)
+            doctor_add_list_sample(&cluster.members[i], &list);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes input = bytes_of(data, size);
@@ -44,6 +68,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         doctor_set_details(polled, status.details);
     }
     doctor_set_details(add_member("m3"), text);
+    scraped->stranger_id = doctor_id_in_details(text);
+    add_lists(input, text);
+    doctor_adopt_right_list(&cluster);
     (void)doctor_diagnose(&cluster, report);
     /* json-c would escape a control character in this way. */
     CHECK(strstr(text, "u00") != NULL ||

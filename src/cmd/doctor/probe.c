@@ -13,7 +13,7 @@ static int call_probe(struct collector *c, struct probe *probe,
     return client_call(probe->client, &call, response, &probe->msg);
 }
 
-static int read_status(struct collector *c, struct probe *probe)
+int probe_status(struct collector *c, struct probe *probe)
 {
     Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     const struct client_call call = {
@@ -48,8 +48,46 @@ struct probe *probe_url(struct collector *c, const char *url)
     probe->config.no_retry = true;
     probe->err = client_open(&probe->config, &probe->client, &probe->msg);
     if (probe->err == 0)
-        probe->err = read_status(c, probe);
+        probe->err = probe_status(c, probe);
     return probe;
+}
+
+static bool is_plain_url(const char *url)
+{
+    return strncmp(url, "http://", strlen("http://")) == 0;
+}
+
+struct probe *probe_client_url(struct collector *c, const char *url)
+{
+    bool needs_tls =
+        c->connection->config.user != NULL && !is_plain_url(c->first->url);
+
+    return needs_tls && is_plain_url(url) ? NULL : probe_url(c, url);
+}
+
+bool probe_is_from(const struct collector *c,
+                   const Etcdserverpb__ResponseHeader *header, uint64_t id)
+{
+    return header != NULL && header->member_id == id &&
+           header->cluster_id == c->first->status->header->cluster_id;
+}
+
+bool probe_reaches(const struct collector *c, const struct probe *probe,
+                   uint64_t id)
+{
+    return probe->status != NULL && probe_is_from(c, probe->status->header, id);
+}
+
+struct doctor_text probe_failure(const struct probe *probe)
+{
+    struct errmsg why;
+
+    (void)err_set(&why, ERR_IO, "%s: %s", probe->url,
+                  probe->err < 0
+                      ? probe->msg.text
+                      : "another member responds there; after a restore, see "
+                        "the server log for what to do");
+    return doctor_text_of(why.text);
 }
 
 int probe_members(struct collector *c, struct probe *probe,
@@ -195,7 +233,7 @@ static bool read_hashes(struct collector *c)
 
     cluster->hash_revision = INT64_MAX;
     for (struct probe *probe = c->probes; probe < end; probe++)
-        if (probe->member != NULL && read_status(c, probe) == 0 &&
+        if (probe->member != NULL && probe_status(c, probe) == 0 &&
             probe->status->header->revision < cluster->hash_revision)
             cluster->hash_revision = probe->status->header->revision;
     for (struct probe *probe = c->probes; probe < end; probe++) {

@@ -129,6 +129,13 @@ static bool runs_etcd(const struct probe *probe)
                : strcmp(probe->status->version, CLUSTER_API_VERSION) != 0;
 }
 
+/* Behind a proxy, the metrics may be those of the proxy or of another member. */
+bool probe_is_certainly_etcd(const struct probe *probe)
+{
+    return strcmp(probe->status->version, CLUSTER_API_VERSION) != 0 ||
+           (doctor_details_are_own(probe->member) && runs_etcd(probe));
+}
+
 void probe_sample(struct collector *c)
 {
     struct doctor_sample *sample = &c->cluster->sample;

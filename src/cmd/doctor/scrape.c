@@ -124,6 +124,18 @@ void doctor_scrape(const struct tool_connection *connection,
     member->error = doctor_text_of(msg.text);
 }
 
+int doctor_get_page(const struct tool_connection *connection, const char *url,
+                    const char *path, struct buf *body, struct errmsg *msg)
+{
+    struct http_get_result result;
+    int err = get_from_member(connection, url, path, true, &result, msg);
+
+    *body = result.body;
+    if (err == 0 && result.status != 200)
+        return err_set(msg, ERR_IO, "HTTP status %ld", result.status);
+    return err;
+}
+
 void doctor_probe_client_auth(const struct tool_connection *connection,
                               struct doctor_member *member)
 {

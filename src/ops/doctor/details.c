@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 /* Finds the label that begins with `start` in `labels`, which has the form
  * a="x",b="y". Returns its value, still escaped, or an empty value if the label
@@ -141,6 +142,13 @@ static bool has_id_detail(const struct doctor_member *member,
 bool doctor_details_are_own(const struct doctor_member *member)
 {
     return has_id_detail(member, "id-", member->id);
+}
+
+uint64_t doctor_id_in_details(const char *text)
+{
+    const char *line = text != NULL ? strstr(text, "\nid-") : NULL;
+
+    return line != NULL ? strtoull(line + strlen("\nid-"), NULL, 16) : 0;
 }
 
 bool doctor_is_managed(const struct doctor_cluster *cluster)

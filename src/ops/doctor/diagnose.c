@@ -12,6 +12,8 @@ static const struct rule {
     void (*run)(struct diagnosis *d);
     unsigned scope;
 } rules[] = {
+    /* This comes first, because it sets `wrong_lists` for the others. */
+    {"members", rule_members, NEEDS_RUNNING},
     {"quorum", rule_quorum, NEEDS_RUNNING},
     {"tolerance", rule_tolerance, 0},
     {"endpoints", rule_endpoints, 0},

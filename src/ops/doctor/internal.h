@@ -16,6 +16,9 @@ struct diagnosis {
     struct json_object *findings[DOCTOR_CRITICAL + 1];
     struct json_object *skipped;
     bool incomplete;
+    /* A member list is wrong. The other rules then give no commands, because they may
+     * misjudge the members and the quorum. */
+    bool wrong_lists;
     struct arena arena; /* has every text that these functions return */
 };
 
@@ -131,6 +134,7 @@ const char *set_names(struct diagnosis *d, member_set set);
 member_set set_linked(const struct diagnosis *d, const struct doctor_member *to,
                       enum peer_link link);
 
+/* It is not `unlisted`. */
 bool member_exists(const struct diagnosis *d,
                    const struct doctor_member *member);
 bool member_votes(const struct diagnosis *d,
@@ -152,6 +156,62 @@ bool member_is_sound(const struct diagnosis *d,
                      const struct doctor_member *member);
 /* etcd does not export its election timeout, so its default is assumed. */
 double member_election_timeout_s(const struct doctor_member *member);
+
+/* ---- lists.c: each member stands for its own member list ---- */
+
+/* Returns the entry with that ID, or NULL. */
+const struct doctor_listed *doctor_list_find(const struct doctor_list *list,
+                                             uint64_t id);
+/* Whether the entries have the same role and peer URLs. */
+bool doctor_listed_equal(const struct doctor_listed *a,
+                         const struct doctor_listed *b);
+bool member_has_whole_list(const struct diagnosis *d,
+                           const struct doctor_member *member);
+bool member_has_steady_list(const struct diagnosis *d,
+                            const struct doctor_member *member);
+bool member_leads(const struct doctor_member *member);
+/* The members whose whole list equals the member's, including itself. */
+member_set lists_equal_to(const struct diagnosis *d,
+                          const struct doctor_member *member);
+/* The members whose list differs from the member's, for any reason. */
+member_set lists_differing(const struct diagnosis *d,
+                           const struct doctor_member *member);
+/* Those of them for which neither lag nor a membership change explains the difference. */
+member_set lists_conflicting(const struct diagnosis *d,
+                             const struct doctor_member *member);
+/* Whether the set is a quorum of the voters in the list. */
+bool list_has_quorum_in(const struct diagnosis *d,
+                        const struct doctor_list *list, member_set set);
+/* Returns an entry that the list has as a learner and `other` as a voter, or NULL. */
+const struct doctor_listed *list_find_unpromoted(
+    const struct doctor_list *list, const struct doctor_list *other);
+/* Returns an entry that has the peer URLs of another one, or NULL. */
+const struct doctor_listed *list_find_shared_url(
+    const struct doctor_list *list);
+
+/* ---- list_verdict.c ---- */
+
+/* Returns what proves that the member's list is wrong, as the end of a sentence that begins
+ * with "The list", or NULL. */
+const char *list_fault(struct diagnosis *d, const struct doctor_member *member);
+
+struct list_verdict {
+    member_set disputed; /* their lists have a fault or conflict with another */
+    const struct doctor_member
+        *right; /* its list is probably right; NULL: none is known to be */
+    const char *evidence; /* for `right`, as a clause after "because" */
+};
+
+struct list_verdict list_verdict_of(struct diagnosis *d);
+
+/* ---- list_remedy.c ---- */
+
+/* Completes the finding for the current member, whose list conflicts with that of
+ * `right`. */
+struct finding remedy_wrong_list(struct diagnosis *d, struct finding finding,
+                                 const struct doctor_member *right);
+/* Returns the steps that give all members a new list. */
+const char *remedy_rebuild_lists(struct diagnosis *d);
 
 /* ---- remedy.c: each returns NULL if no command would work ---- */
 
@@ -212,6 +272,9 @@ const char *remedy_where_to_set(struct diagnosis *d, member_set set);
     "\"chorad cluster invite " name " | ssh root@HOST chorad cluster join\""
 
 /* ---- rules ---- */
+
+/* members_rule.c */
+void rule_members(struct diagnosis *d);
 
 /* quorum_rules.c */
 void rule_quorum(struct diagnosis *d);

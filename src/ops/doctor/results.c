@@ -55,6 +55,12 @@ void diagnosis_report(struct diagnosis *d, struct finding finding)
 {
     struct json_object *item = json_object_new_object();
 
+    if (d->wrong_lists) {
+        finding.remedy = diagnosis_format(
+            d, "First correct the member lists. If this finding remains: %s",
+            finding.remedy);
+        finding.command = NULL;
+    }
     add_text_field(item, "severity", severity_names[finding.severity]);
     add_text_field(item, "check", d->check);
     if (d->member != NULL)

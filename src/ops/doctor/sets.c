@@ -66,14 +66,13 @@ bool member_exists(const struct diagnosis *d,
                    const struct doctor_member *member)
 {
     (void)d;
-    (void)member;
-    return true;
+    return !member->unlisted;
 }
 
 bool member_votes(const struct diagnosis *d, const struct doctor_member *member)
 {
     (void)d;
-    return !member->learner;
+    return !member->learner && !member->unlisted;
 }
 
 bool member_responds(const struct diagnosis *d,
@@ -145,9 +144,10 @@ static bool may_fail_to_start(const double *facts)
 bool member_is_sound(const struct diagnosis *d,
                      const struct doctor_member *member)
 {
-    return member->reachable && member_has_leader(d, member) &&
-           !member_recovers(d, member) && !member_is_stalled(d, member) &&
-           !member_lags(d, member) && !may_fail_to_start(member->facts) &&
+    return member->reachable && !member->unlisted &&
+           member_has_leader(d, member) && !member_recovers(d, member) &&
+           !member_is_stalled(d, member) && !member_lags(d, member) &&
+           !may_fail_to_start(member->facts) &&
            !member_is_misregistered(member) &&
            set_linked(d, member, LINK_DOWN) == 0;
 }

@@ -42,7 +42,7 @@ void rule_endpoints(struct diagnosis *d)
     const char *dead = d->cluster->dead_endpoint.text;
     member_set rest = set_where(d, member_responds);
 
-    if (dead[0] != '\0' && rest == set_where(d, member_exists))
+    if (dead[0] != '\0' && (set_where(d, member_exists) & ~rest) == 0)
         diagnosis_report(
             d, (struct finding){
                    DOCTOR_WARNING,

@@ -114,3 +114,24 @@ func TestHostDoctorFindsDamagedHost(t *testing.T) {
 	cure(m1, "^setup m2: Other users")
 	await(m2, "^(restart|setup) ", false)
 }
+
+// With a higher --max-learners, m3 accepts a second learner that the others refuse.
+func TestHostDoctorReplacesMemberWithWrongList(t *testing.T) {
+	t.Parallel()
+	harness.ReleaseOnly(t)
+	hosts := harness.StartManaged(t, 3)
+	m1, m3 := hosts[0], hosts[2]
+	m3.Env = []string{"ETCD_MAX_LEARNERS=2"}
+	m3.Restart()
+	paste(m3, "export ETCDCTL_ENDPOINTS=https://"+m3.Port(0)+"; etcdctl put kept value"+
+		"; until added=$(etcdctl member add a --learner --peer-urls https://"+m3.Port(2)+"); do sleep 1; done"+
+		`; spare=$(echo "$added" | awk '/^Member/ { print $2 }')`+
+		"; etcdctl member add b --learner --peer-urls https://"+m3.Port(10)+"; etcdctl member remove $spare")
+	harness.Await(t, "the removal", func() bool {
+		command := await(m1, "^members m3: ", true).Command
+		return strings.HasPrefix(command, "chorad cluster remove m3 ") && shell(m1, command).Code == 0
+	})
+	again := m1.Add("m3")
+	await(again, "^(members|quorum|tolerance) ", false)
+	harness.RequireManaged(t, "kept", m1, hosts[1], again)
+}

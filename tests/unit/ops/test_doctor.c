@@ -80,8 +80,11 @@ static void make_sound(void)
         [DOCTOR_PEER_CLIENT_EXPIRY] = NAN,
         [DOCTOR_PACKAGED] = 1,
         [DOCTOR_APPLIED] = 9000};
+    static const struct doctor_listed listed[] = {
+        {.id = 1}, {.id = 2}, {.id = 3}};
 
     memset(&cluster, 0, sizeof(cluster));
+    cluster.compares_lists = true;
     cluster.now_s = NOW_S;
     cluster.auth = DOCTOR_AUTH_OFF;
     cluster.commit_index = 9000;
@@ -96,6 +99,7 @@ static void make_sound(void)
         doctor_add_url(m, url, true);
         memcpy(m->facts, facts, sizeof(facts));
         m->facts[DOCTOR_IS_LEADER] = m == m2;
+        m->list = (struct doctor_list){.entries = listed, .count = 3};
         set_details(m, "");
     }
 }
