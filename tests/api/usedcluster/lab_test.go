@@ -1,0 +1,191 @@
+package usedcluster
+
+// The lab holds the processes of one seed, and starts and stops them.
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"chorad.tests/api/harness"
+)
+
+// host is a server, and the record of its membership.
+type host struct {
+	*harness.Server
+	setup     setup
+	conn      *grpc.ClientConn // nil unless the process should be running
+	id        uint64
+	learner   bool
+	published bool // whether it has ever started, so that the members know its name
+}
+
+func (h *host) String() string { return fmt.Sprintf("%s (%v)", h.Name, h.setup.program) }
+
+type lab struct {
+	t   *testing.T
+	rng *rand.Rand // chooses keys, values, and the member that gets a request
+	dir string
+	record
+	hosts     map[string]*host
+	members   []*host
+	removedID uint64 // of the member that was removed last
+	serial    int    // makes names unique
+	token     string
+	backup    backup
+	sawChorad bool
+	counts    map[string]int // of the events that a plan cannot force
+}
+
+func newLab(t *testing.T, seed uint64) *lab {
+	return &lab{t: t, rng: rand.New(rand.NewPCG(seed, 1)), dir: harness.Memory(t), record: newRecord(),
+		hosts: map[string]*host{}, counts: map[string]int{}}
+}
+
+// failure ends a run as a panic, which runPlan recovers. It does not fail the test directly,
+// because it may be etcd's own.
+type failure string
+
+func fail(format string, args ...any) { panic(failure(fmt.Sprintf(format, args...))) }
+
+func (l *lab) unique(prefix string) string {
+	l.serial++
+	return fmt.Sprint(prefix, l.serial)
+}
+
+func (l *lab) newPath(prefix string) string { return filepath.Join(l.dir, l.unique(prefix+"-")) }
+
+// host returns the host of that name, and creates it at the first call.
+func (l *lab) host(name string) *host {
+	if l.hosts[name] == nil {
+		s := harness.New(l.t, harness.Options{Name: name, DataDir: filepath.Join(l.dir, name)})
+		l.hosts[name] = &host{Server: s}
+	}
+	return l.hosts[name]
+}
+
+func (l *lab) named(names []string) []*host {
+	var hosts []*host
+	for _, name := range names {
+		hosts = append(hosts, l.host(name))
+	}
+	return hosts
+}
+
+func without(hosts []*host, unwanted ...*host) []*host {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return slices.Contains(unwanted, h) })
+}
+
+func (l *lab) running() []*host {
+	return slices.DeleteFunc(slices.Clone(l.members), func(h *host) bool { return h.conn == nil })
+}
+
+func (l *lab) runningVoters() []*host {
+	return slices.DeleteFunc(l.running(), func(h *host) bool { return h.learner })
+}
+
+func (l *lab) quorum() int {
+	return len(slices.DeleteFunc(slices.Clone(l.members), func(h *host) bool { return h.learner }))/2 + 1
+}
+
+func (l *lab) oneOf(hosts []*host) *host { return hosts[l.rng.IntN(len(hosts))] }
+
+func (l *lab) anyVoter() *host { return l.oneOf(l.runningVoters()) }
+
+func (l *lab) initialCluster() string {
+	var all []string
+	for _, h := range l.members {
+		all = append(all, h.Name+"="+h.PeerURL)
+	}
+	return strings.Join(all, ",")
+}
+
+// launch starts a member without waiting for it.
+func (l *lab) launch(h *host, s setup, flags ...string) {
+	h.setup, h.published, h.Cluster = s, true, l.initialCluster()
+	h.SetBinary(toolPath(l.t, s.name))
+	h.SetArgs(append(s.flags(), flags...)...)
+	harness.Must(l.t, h.Launch())
+	h.conn = dial(l.t, h)
+	l.sawChorad = l.sawChorad || s.program == chorad
+}
+
+// start starts the members with their last setups, and waits until they serve.
+func (l *lab) start(hosts ...*host) {
+	for _, h := range hosts {
+		l.launch(h, h.setup)
+	}
+	for _, h := range hosts {
+		l.awaitServing(h)
+	}
+}
+
+type stopSignal syscall.Signal
+
+const terminate, kill = stopSignal(syscall.SIGTERM), stopSignal(syscall.SIGKILL)
+
+func (s stopSignal) String() string {
+	if s == kill {
+		return "kill"
+	}
+	return "stop"
+}
+
+func (l *lab) stop(signal stopSignal, hosts ...*host) {
+	for _, h := range hosts {
+		if h.conn != nil {
+			h.conn.Close()
+			h.conn = nil
+			_ = h.Signal(syscall.Signal(signal))
+		}
+	}
+	// A member forgets its tokens when it stops.
+	l.token = ""
+	for _, h := range hosts {
+		select {
+		case <-h.Exited():
+		case <-time.After(harness.Patience()):
+			fail("%v is still running %v after the signal", h, harness.Patience())
+		}
+	}
+}
+
+// await polls until the attempt succeeds. It fails as soon as a member exits.
+func (l *lab) await(what string, attempt func() error) {
+	deadline := time.Now().Add(harness.Patience())
+	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 80*time.Millisecond) {
+		err := attempt()
+		if err == nil {
+			return
+		}
+		for _, h := range l.running() {
+			if !h.Alive() {
+				fail("%v has exited (%v):\n%s", h, h.ExitError(), lastWords(h))
+			}
+		}
+		if time.Now().After(deadline) {
+			fail("timed out after %v waiting for %s: %v", harness.Patience(), what, err)
+		}
+		time.Sleep(pause)
+	}
+}
+
+// lastWords returns the end of the server log without Go's stack traces.
+func lastWords(h *host) string {
+	lines := slices.DeleteFunc(strings.Split(h.Log(), "\n"), func(line string) bool {
+		return !strings.HasPrefix(line, "{") && !strings.HasPrefix(line, "panic") && !strings.HasPrefix(line, "chorad")
+	})
+	text := ""
+	for _, line := range lines[max(0, len(lines)-3):] {
+		line, _, _ = strings.Cut(line, `,"stacktrace"`)
+		text += fmt.Sprintf("%.1000s\n", line)
+	}
+	return text
+}

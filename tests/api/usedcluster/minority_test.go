@@ -1,0 +1,81 @@
+package usedcluster
+
+// Checks that a minority acknowledges no write.
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+
+	"chorad.tests/api/harness"
+)
+
+// freeze returns when every thread of the process has stopped.
+func (l *lab) freeze(h *host) {
+	harness.Must(l.t, h.Signal(syscall.SIGSTOP))
+	l.await(fmt.Sprint("the threads of ", h, " to stop"), func() error {
+		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", h.Pid()))
+		for _, path := range threads {
+			if stat, _ := os.ReadFile(path); len(stat) > 0 && !strings.Contains(string(stat), ") T ") {
+				return fmt.Errorf("%s", stat)
+			}
+		}
+		return err
+	})
+}
+
+// checkMinority freezes voters until one too few is left, and sends a write to each of the others.
+// The learners keep running, because they must not count. One of the remaining members runs
+// chorad; without such a member, there is nothing to check.
+func (l *lab) checkMinority() {
+	voters := l.runningVoters()
+	l.rng.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
+	runsChorad := func(h *host) bool { return h.setup.program == chorad }
+	first := max(0, slices.IndexFunc(voters, runsChorad))
+	voters[0], voters[first] = voters[first], voters[0]
+	frozen := voters[l.quorum()-1:]
+	minority := without(l.running(), frozen...)
+	if !slices.ContainsFunc(minority, runsChorad) {
+		return
+	}
+	// A leader is the most likely to commit alone, but a follower could also elect itself.
+	if l.quorum() > 1 && l.rng.IntN(2) == 0 {
+		l.lead(voters[0])
+	}
+	for _, h := range frozen {
+		l.freeze(h)
+	}
+	results := make([]error, len(minority))
+	var clients sync.WaitGroup
+	for i, h := range minority {
+		clients.Go(func() { results[i] = l.insist(h) })
+	}
+	clients.Wait()
+	for _, h := range frozen {
+		harness.Must(l.t, h.Signal(syscall.SIGCONT))
+	}
+	for i, err := range results {
+		if err == nil {
+			fail("%v has acknowledged a write while %v were frozen", minority[i], frozen)
+		}
+		if !isTransient(err) && !minority[i].learner {
+			fail("%v has refused a write for another reason than the lost quorum: %v", minority[i], err)
+		}
+	}
+	l.counts["minorities that accepted no write"]++
+}
+
+// insist repeats a write for longer than the longest election timeout, and returns the last result.
+func (l *lab) insist(h *host) (err error) {
+	ctx, cancel := l.context(electionTimeout * 5 / 2)
+	defer cancel()
+	harness.Eventually(harness.Patience(), func() bool {
+		_, err = h.kv().DeleteRange(ctx, noChange)
+		return !isTransient(err) || ctx.Err() != nil
+	})
+	return err
+}

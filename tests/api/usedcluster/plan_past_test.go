@@ -1,0 +1,74 @@
+package usedcluster
+
+// Plans what happens to an etcd cluster before it meets chorad.
+
+import "slices"
+
+func (p *planner) past() {
+	p.etcd = setup{snapshotCount: pick(p, 0, 0, 10, 10, 40, 150), maxLearners: 1}
+	p.useEtcd(pick(p, etcd34, etcd34, etcd34, etcd350, etcd3516, etcd3516, etcd3516, etcd35, etcd36, etcd37))
+	// The flag exists since 3.6, and never changes later: etcd applies it to old entries too, so a
+	// new member with a higher limit would add a learner that the others have refused.
+	if p.etcd.minor >= 6 {
+		p.etcd.maxLearners = pick(p, 1, 2)
+	}
+	for range pick(p, 1, 1, 3) {
+		p.newMember(voter, p.etcd)
+	}
+	founders, etcd := names(p.members), p.etcd
+	p.add(func(l *lab) { l.found(founders, etcd) }, "found a cluster of %v with %v", founders, etcd)
+	p.changeData()
+
+	size := pick(p, 1, 2, 3, 3, 3)
+	for range 4 + p.IntN(7) {
+		p.choose(
+			option{6, true, func() { p.event(p.etcd) }},
+			option{3, p.count(isVoter) < size, func() { p.grow(p.etcd) }},
+			option{1, upgrades[p.etcd.program] != nil, p.upgrade},
+			option{1, true, func() { p.restore(p.etcd.program, p.etcd) }},
+			option{1, true, p.forceNewCluster},
+		)
+	}
+	for p.count(isVoter) < size {
+		p.grow(p.etcd)
+	}
+}
+
+func (p *planner) upgrade() {
+	next := pick(p, upgrades[p.etcd.program]...)
+	// 3.5.0 reads the members from the database, and so revives the zombies (etcd's bug 13348).
+	if next == etcd350 && p.zombies {
+		next = etcd3516
+	}
+	p.useEtcd(next)
+	p.removeAbsent()
+	for _, m := range p.where(isStarted) {
+		m.setup = p.etcd
+	}
+	order, etcd := names(p.where(isStarted)), p.etcd
+	p.add(func(l *lab) { l.upgrade(order, etcd) }, "upgrade %v to %v", order, etcd)
+}
+
+// restore replaces the cluster by one from a snapshot. It reuses the hosts of some voters.
+func (p *planner) restore(tool *program, s setup) {
+	size, voters := pick(p, 1, 3), p.where(isVoter)
+	source := voters[0].name
+	p.members = voters[:min(size, p.IntN(len(voters)+1))]
+	for len(p.members) < size {
+		p.newMember(voter, s)
+	}
+	for _, m := range p.members {
+		m.setup = s
+	}
+	p.zombies = p.zombies || tool == etcd34
+	hosts := names(p.members)
+	p.add(func(l *lab) { l.restore(source, hosts, tool, s) },
+		"save a snapshot from %s, restore it with %s on %v, and start %v", source, tool.restorer, hosts, s)
+}
+
+func (p *planner) forceNewCluster() {
+	survivor, signal := p.where(isVoter)[0], p.stopSignal()
+	p.members = slices.DeleteFunc(p.members, func(m *plannedMember) bool { return m != survivor })
+	p.add(func(l *lab) { l.forceNewCluster(survivor.name, signal) },
+		"%v all members, and start %s with --force-new-cluster", signal, survivor.name)
+}

@@ -1,0 +1,141 @@
+package usedcluster
+
+// Plans the routes of docs/migration.md.
+
+func (p *planner) routes() {
+	p.choose(option{2, true, func() {}}, option{1, true, p.tryAndRollBack}, option{1, p.canUndo(), p.tryAndUndo})
+	p.migrate()
+	p.events(1, p.choradSetup())
+	if p.oneIn(2) {
+		return
+	}
+	pick(p, p.exportTo37, p.snapshotTo35)()
+	p.events(1, p.etcd)
+	if p.oneIn(2) {
+		p.migrate()
+	}
+}
+
+// events plans that many events on average.
+func (p *planner) events(average int, s setup) {
+	for range p.IntN(2*average + 1) {
+		p.event(s)
+	}
+}
+
+func (p *planner) migrate() {
+	p.choose(
+		option{3, true, func() { p.replaceEtcd(func(m *plannedMember) { p.switchTo(m, p.choradSetup()) }) }},
+		option{3, true, func() { p.replaceEtcd(p.moveToNewHost) }},
+		option{1, true, func() { p.restore(pick(p, chorad, chorad, p.etcd.program), p.choradSetup()) }},
+	)
+	p.removeAbsent()
+	p.add(func(l *lab) { l.awaitVersion(chorad.minor) }, "wait for cluster version 3.7")
+}
+
+// replaceEtcd replaces the etcd members one at a time, with events in the mixed cluster.
+func (p *planner) replaceEtcd(replace func(*plannedMember)) {
+	for p.count(runsEtcd) > 0 {
+		replace(p.where(runsEtcd)[0])
+		if p.count(runsEtcd) > 0 {
+			p.choose(
+				option{2, true, func() {}},
+				option{2, true, func() { p.event(p.choradSetup()) }},
+				option{1, len(p.canLag()) > 0, func() { p.catchUp(p.canLag()[0]) }},
+			)
+		}
+	}
+}
+
+func (p *planner) moveToNewHost(old *plannedMember) {
+	if isVoter(old) {
+		p.grow(p.choradSetup())
+	}
+	p.remove(old)
+}
+
+// tryAndRollBack backs up stopped members, tries chorad on them, and puts the backups over their
+// directories. A rollback of the whole cluster abandons the writes of the trial.
+func (p *planner) tryAndRollBack() {
+	saved := p.where(isStarted)
+	tried := saved[:1+p.IntN(len(saved))]
+	whole := p.count(isVoter) == 1 || !p.oneIn(3)
+	if !whole {
+		saved, tried = saved[:1], saved[:1]
+	}
+	before := map[*plannedMember]setup{}
+	for _, m := range saved {
+		before[m] = m.setup
+	}
+	s, method, alarm, auth := p.choradSetup(), pick(p, byCopy, byArchive), p.alarm, p.auth
+	for _, m := range tried {
+		m.setup = s
+	}
+	savedNames, triedNames := names(saved), names(tried)
+	p.add(func(l *lab) { l.backUpAndTry(savedNames, method, triedNames, s) },
+		"stop %v, back them up with %v, and start them again, %v with %v", savedNames, method, triedNames, s)
+	for range p.IntN(3) {
+		p.quietEvent()
+	}
+
+	for _, m := range saved {
+		m.setup = before[m]
+	}
+	if whole {
+		p.alarm, p.auth = alarm, auth
+	}
+	signal := p.stopSignal()
+	p.add(func(l *lab) { l.rollBack(signal, whole) }, "%v all members, put the backups over %v, and start etcd", signal, savedNames)
+	p.events(1, p.etcd)
+}
+
+// canUndo reports whether one member can run chorad without raising the cluster version.
+func (p *planner) canUndo() bool { return p.etcd.minor == chorad.minor || p.count(isStarted) > 1 }
+
+func (p *planner) tryAndUndo() {
+	tried := p.where(isStarted)
+	if p.etcd.minor < chorad.minor {
+		tried = tried[1:]
+	}
+	tried = tried[:1+p.IntN(len(tried))]
+	s := p.choradSetup()
+	// etcd 3.7 can return only until chorad's first snapshot record.
+	if p.etcd.minor == chorad.minor {
+		s.snapshotCount = 0
+	}
+	for _, m := range tried {
+		p.switchTo(m, s)
+	}
+	for range p.IntN(3) {
+		p.quietEvent()
+	}
+	if p.oneIn(4) {
+		p.releaseOnly = true
+		p.add(func(l *lab) { l.awaitFrozen(tried[0].name) }, "wait until %s has renamed db to db.frozen", tried[0].name)
+	}
+	for _, m := range tried {
+		signal, etcd := p.stopSignal(), p.etcd
+		m.setup = etcd
+		p.add(func(l *lab) { l.undoImport(m.name, signal, etcd) }, "%v %s, undo the import, and start %v", signal, m.name, etcd)
+	}
+	p.events(1, p.etcd)
+}
+
+func (p *planner) exportTo37() {
+	p.useEtcd(etcd37)
+	for _, m := range p.where(isStarted) {
+		signal, etcd := p.stopSignal(), p.etcd
+		m.setup = etcd
+		p.add(func(l *lab) { l.export(m.name, signal, etcd) }, "%v %s, export it, and start %v", signal, m.name, etcd)
+		if p.oneIn(3) {
+			p.quietEvent()
+		}
+	}
+}
+
+// snapshotTo35 may restore with etcdctl 3.4, as the manual does.
+func (p *planner) snapshotTo35() {
+	p.useEtcd(pick(p, etcd3516, etcd35))
+	p.etcd.maxLearners = 1
+	p.restore(pick(p, p.etcd.program, p.etcd.program, etcd34), p.etcd)
+}
