@@ -66,7 +66,7 @@ func (l *lab) context(limit time.Duration) (context.Context, context.CancelFunc)
 	return context.WithTimeout(ctx, limit)
 }
 
-// logIn tries to get a token of root that the member knows.
+// logIn tries to get a new token of root.
 func (l *lab) logIn(h *host, limit time.Duration) {
 	if h.learner {
 		h = l.runningVoters()[0]
@@ -107,7 +107,7 @@ func try[Q, R any](l *lab, h *host, method rpc[Q, R], request Q) (response R, er
 func call[Q, R any](l *lab, h *host, method rpc[Q, R], request Q, repeated ...error) R {
 	response, err := try(l, h, method, request)
 	if err != nil && !isOneOf(err, repeated...) {
-		fail("%v refuses %T{%v}: %v", h, request, request, err)
+		fail("%v refuses a %T: %v", h, request, err)
 	}
 	return response
 }
@@ -115,7 +115,7 @@ func call[Q, R any](l *lab, h *host, method rpc[Q, R], request Q, repeated ...er
 // refused is try for a request that must fail with one of the errors.
 func refused[Q, R any](l *lab, h *host, method rpc[Q, R], request Q, want ...error) {
 	if _, err := try(l, h, method, request); !isOneOf(err, want...) {
-		fail("%v responds to %T{%v} with %v, want %v", h, request, request, err, want[0])
+		fail("%v responds to a %T with %v, want %v", h, request, err, want[0])
 	}
 }
 

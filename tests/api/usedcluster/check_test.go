@@ -3,6 +3,9 @@ package usedcluster
 // Compares what each member reports with the record.
 
 import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -50,28 +53,36 @@ func (l *lab) checkMember(h *host) {
 	}
 }
 
-// differences reads from a voter only once: after a linearizable read, it must be up to date.
-// A learner serves only serializable reads and its peer URL, so it is polled.
+// differences waits until the member has applied all acknowledged entries, and then reads once.
 func (l *lab) differences(h *host) error {
-	if h.learner {
-		l.await(fmt.Sprint("the data of the learner ", h), func() error {
-			return errors.Join(l.compareKeys(h), l.comparePeerMembers(h))
-		})
-		return nil
+	var err error
+	if h.learner || l.status(h).IsLearner {
+		// A learner serves only its status, serializable reads, and its peer URL.
+		l.awaitApplied(h)
+		err = errors.Join(l.compareKeys(h, true), l.comparePeerMembers(h))
 	}
-	// A member that takes itself for a learner refuses linearizable reads.
-	l.await(fmt.Sprint("the member list of ", h), func() error {
-		if l.status(h).IsLearner {
-			return l.comparePeerMembers(h)
-		}
-		return nil
-	})
-	err := errors.Join(l.compareKeys(h), l.compareMembers(call(l, h, h.cluster().MemberList, &pb.MemberListRequest{}).Members),
-		l.compareHash(h), l.compareLeases(h), l.compareAuth(h), l.compareAlarms(h))
+	if !h.learner && err == nil {
+		err = errors.Join(l.compareKeys(h, false), l.compareMembers(call(l, h, h.cluster().MemberList, &pb.MemberListRequest{}).Members),
+			l.compareHash(h), l.compareLeases(h), l.compareAuth(h), l.compareAuthRevision(h), l.compareAlarms(h))
+	}
 	if err != nil {
 		return fmt.Errorf("%v differs from the record in its\n%w", h, err)
 	}
 	return nil
+}
+
+// awaitApplied waits until the member has applied every entry that a voter knows to be committed.
+func (l *lab) awaitApplied(h *host) {
+	var committed uint64
+	for _, voter := range l.runningVoters() {
+		committed = max(committed, l.status(voter).RaftIndex)
+	}
+	l.await(fmt.Sprint(h, " to apply the log"), func() error {
+		if applied := l.status(h).RaftAppliedIndex; applied < committed {
+			return fmt.Errorf("it is at index %d of %d", applied, committed)
+		}
+		return nil
+	})
 }
 
 func describeMember(m *pb.Member) string {
@@ -81,6 +92,9 @@ func describeMember(m *pb.Member) string {
 func (l *lab) compareMembers(members []*pb.Member) error {
 	var got, want []string
 	for _, m := range members {
+		if slices.ContainsFunc(l.members, func(h *host) bool { return h.disputed && h.id == m.ID }) {
+			m.IsLearner = true
+		}
 		got = append(got, describeMember(m))
 	}
 	for _, h := range l.members {
@@ -106,8 +120,8 @@ func describeKey(kv *mvccpb.KeyValue) string {
 	return fmt.Sprintf("%s=%s created=%d modified=%d version=%d lease=%x", kv.Key, kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease)
 }
 
-func (l *lab) compareKeys(h *host) error {
-	response := call(l, h, h.kv().Range, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Serializable: h.learner})
+func (l *lab) compareKeys(h *host, serializable bool) error {
+	response := call(l, h, h.kv().Range, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Serializable: serializable})
 	var got, want []string
 	for _, kv := range response.Kvs {
 		got = append(got, describeKey(kv))
@@ -180,4 +194,21 @@ func (l *lab) compareAuth(h *host) error {
 		want = append(want, line)
 	}
 	return compare("users and roles", got, want)
+}
+
+// compareAuthRevision reads the revision from a token, because etcd 3.4 has no AuthStatus.
+func (l *lab) compareAuthRevision(h *host) error {
+	if !l.auth {
+		return nil
+	}
+	response, err := try(l, h, h.auth().Authenticate, &pb.AuthenticateRequest{Name: "root", Password: l.users["root"].password})
+	_, payload, _ := strings.Cut(response.GetToken(), ".")
+	payload, _, _ = strings.Cut(payload, ".")
+	text, decodeErr := base64.RawURLEncoding.DecodeString(payload)
+	var claims struct{ Revision uint64 }
+	if err := cmp.Or(err, decodeErr, json.Unmarshal(text, &claims)); err != nil {
+		return fmt.Errorf("token of root: %w", err)
+	}
+	l.authRevision = cmp.Or(l.authRevision, claims.Revision)
+	return compare("auth revision", []string{fmt.Sprint(claims.Revision)}, []string{fmt.Sprint(l.authRevision)})
 }

@@ -147,7 +147,16 @@ func (l *lab) disarm() {
 	l.alarmedID = 0
 }
 
-// userAdmin returns a voter that may add users and change passwords, or nil. The manual sends these
+// disarmOrphan ends the alarm of a former member once a voter runs chorad. Unlike etcd, chorad does
+// so by itself when it leads, at a time that the record cannot know.
+func (l *lab) disarmOrphan() {
+	if l.alarmedID != 0 && slices.ContainsFunc(l.runningVoters(), runsChorad) &&
+		!slices.ContainsFunc(l.members, func(h *host) bool { return h.id == l.alarmedID }) {
+		l.disarm()
+	}
+}
+
+// userAdmin returns a voter that may add users and change passwords. The manual sends these
 // requests to etcd while a member may run 3.4.
 func (l *lab) userAdmin() *host {
 	voters := l.runningVoters()
@@ -164,7 +173,7 @@ func (l *lab) addUser(name, role string) {
 	call(l, h, h.auth().UserAdd, &pb.AuthUserAddRequest{Name: name, Password: u.password,
 		Options: &authpb.UserAddOptions{}}, rpctypes.ErrGRPCUserAlreadyExist)
 	call(l, h, h.auth().UserGrantRole, &pb.AuthUserGrantRoleRequest{User: name, Role: role})
-	l.users[name], l.roles[role] = u, ""
+	l.users[name], l.roles[role], l.authRevision = u, "", 0
 }
 
 // changeUsers adds a user with a role. It also deletes an older user, or its role, or changes its password.
@@ -201,7 +210,7 @@ func (l *lab) enableAuth() {
 	}
 	h := l.anyVoter()
 	call(l, h, h.auth().AuthEnable, &pb.AuthEnableRequest{})
-	l.auth = true
+	l.auth, l.authRevision = true, 0
 }
 
 func (l *lab) disableAuth() {

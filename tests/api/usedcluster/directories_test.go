@@ -103,7 +103,7 @@ func (l *lab) rollBack(signal stopSignal, wholeCluster bool) {
 		h.setup = l.backup.setups[h]
 	}
 	if wholeCluster {
-		l.record = l.backup.record
+		l.record, l.token = l.backup.record, ""
 	}
 	l.start(all...)
 }

@@ -24,10 +24,19 @@ type host struct {
 	conn      *grpc.ClientConn // nil unless the process should be running
 	id        uint64
 	learner   bool
+	disputed  bool // a learner that etcd's member table lists as a voter
 	published bool // whether it has ever started, so that the members know its name
 }
 
 func (h *host) String() string { return fmt.Sprintf("%s (%v)", h.Name, h.setup.program) }
+
+func runsChorad(h *host) bool { return h.setup.program == chorad }
+
+// disconnect makes the exit of the process expected.
+func (h *host) disconnect() {
+	h.conn.Close()
+	h.conn = nil
+}
 
 type lab struct {
 	t   *testing.T
@@ -111,7 +120,9 @@ func (l *lab) initialCluster() string {
 func (l *lab) launch(h *host, s setup, flags ...string) {
 	h.setup, h.published, h.Cluster = s, true, l.initialCluster()
 	h.SetBinary(toolPath(l.t, s.name))
-	h.SetArgs(append(s.flags(), flags...)...)
+	// A simple token of etcd 3.4 is valid on no later version, and a learner cannot issue its own.
+	key := harness.WriteFile(l.t, filepath.Join(l.dir, h.Name+".key"), strings.Repeat("k", 32), 0o600)
+	h.SetArgs(slices.Concat(s.flags(), flags, []string{"--auth-token=jwt,sign-method=HS256,ttl=1h,priv-key=" + key})...)
 	harness.Must(l.t, h.Launch())
 	h.conn = dial(l.t, h)
 	l.sawChorad = l.sawChorad || s.program == chorad
@@ -139,15 +150,23 @@ func (s stopSignal) String() string {
 }
 
 func (l *lab) stop(signal stopSignal, hosts ...*host) {
+	// An etcd leader waits 5 s for a successor that is stopping too, so it stops last.
+	if signal == terminate && len(hosts) > 1 {
+		leader := l.status(hosts[0]).Leader
+		if i := slices.IndexFunc(hosts, func(h *host) bool { return h.id == leader }); i >= 0 {
+			l.signalAndWait(signal, without(hosts, hosts[i]))
+		}
+	}
+	l.signalAndWait(signal, hosts)
+}
+
+func (l *lab) signalAndWait(signal stopSignal, hosts []*host) {
 	for _, h := range hosts {
 		if h.conn != nil {
-			h.conn.Close()
-			h.conn = nil
+			h.disconnect()
 			_ = h.Signal(syscall.Signal(signal))
 		}
 	}
-	// A member forgets its tokens when it stops.
-	l.token = ""
 	for _, h := range hosts {
 		select {
 		case <-h.Exited():

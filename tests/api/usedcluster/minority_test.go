@@ -34,7 +34,6 @@ func (l *lab) freeze(h *host) {
 func (l *lab) checkMinority() {
 	voters := l.runningVoters()
 	l.rng.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
-	runsChorad := func(h *host) bool { return h.setup.program == chorad }
 	first := max(0, slices.IndexFunc(voters, runsChorad))
 	voters[0], voters[first] = voters[first], voters[0]
 	frozen := voters[l.quorum()-1:]

@@ -157,7 +157,8 @@ func (p *planner) refusedChange() {
 			asLearner := p.oneIn(2)
 			p.add(func(l *lab) { l.refuseAdd(two[0], asLearner) }, "ask to add a member with the peer URL of %s (learner: %v)", two[0], asLearner)
 		}},
-		option{1, len(two) > 1, func() {
+		option{1, len(two) > 1 && p.etcd.program != etcd37, func() {
+			p.refusedUpdate = true
 			p.add(func(l *lab) { l.refuseUpdate(two[0], two[1]) }, "ask to give %s the peer URL of %s", two[0], two[1])
 		}},
 		option{1, true, func() { p.add((*lab).refuseRemoval, "ask to remove a removed or unknown member") }},

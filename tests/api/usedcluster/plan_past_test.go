@@ -24,7 +24,7 @@ func (p *planner) past() {
 		p.choose(
 			option{6, true, func() { p.event(p.etcd) }},
 			option{3, p.count(isVoter) < size, func() { p.grow(p.etcd) }},
-			option{1, upgrades[p.etcd.program] != nil, p.upgrade},
+			option{1, p.etcd.program != etcd37 && !(p.etcd.program == etcd36 && p.refusedUpdate), p.upgrade},
 			option{1, true, func() { p.restore(p.etcd.program, p.etcd) }},
 			option{1, true, p.forceNewCluster},
 		)

@@ -4,6 +4,9 @@ package usedcluster
 
 func (p *planner) routes() {
 	p.choose(option{2, true, func() {}}, option{1, true, p.tryAndRollBack}, option{1, p.canUndo(), p.tryAndUndo})
+	if p.etcd.updatePromotes && p.oneIn(8) {
+		p.disputeLearner()
+	}
 	p.migrate()
 	p.events(1, p.choradSetup())
 	if p.oneIn(2) {
@@ -119,6 +122,23 @@ func (p *planner) tryAndUndo() {
 		p.add(func(l *lab) { l.undoImport(m.name, signal, etcd) }, "%v %s, undo the import, and start %v", signal, m.name, etcd)
 	}
 	p.events(1, p.etcd)
+}
+
+// disputeLearner tries chorad while etcd disagrees with itself about a learner. Once the learner is
+// removed, the migration must work.
+func (p *planner) disputeLearner() {
+	if p.count(isLearner) == 0 {
+		p.addLearner()
+	}
+	disputed, m, s := p.where(isLearner)[0], p.where(isVoter)[0], p.choradSetup()
+	p.add(func(l *lab) { l.host(disputed.name).disputed = true; l.move(disputed.name) },
+		"change the peer URL of the learner %s, which etcd then lists as a voter", disputed.name)
+	if p.etcd.snapshotCount != 0 && p.oneIn(2) {
+		p.churn()
+	}
+	p.add(func(l *lab) { l.tryChorad(m.name, s) }, "stop %s, and start it with %v, or with etcd if that refuses", m.name, s)
+	p.remove(disputed)
+	p.switchTo(m, s)
 }
 
 func (p *planner) exportTo37() {

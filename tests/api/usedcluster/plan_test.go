@@ -45,6 +45,9 @@ type planner struct {
 	auth    bool
 	// zombies is set once etcd 3.4 has restored a snapshot, which keeps the old members in the database.
 	zombies bool
+	// refusedUpdate is set once the log has a refused change of a peer URL. etcd 3.7 applies such
+	// an entry to its member list when it restarts, so a plan has only one of the two.
+	refusedUpdate bool
 }
 
 func newPlan(seed uint64) plan {

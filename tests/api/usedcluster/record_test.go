@@ -31,6 +31,9 @@ type record struct {
 	roles     map[string]string // the prefix that each role may read, or ""
 	alarmedID uint64            // the member that NOSPACE names, or 0
 	auth      bool
+	// authRevision is 0 from a change of users or roles until the next check, because a repeated
+	// request may raise it twice.
+	authRevision uint64
 }
 
 func newRecord() record {

@@ -16,10 +16,8 @@ func (l *lab) stopUnderWrites(h *host, signal stopSignal) {
 		l.stop(signal, h)
 		return
 	}
-	via, conn := l.oneOf(others), h.conn
-	// The exit is expected from here on.
-	h.conn = nil
-	conn.Close()
+	via := l.oneOf(others)
+	h.disconnect()
 	time.AfterFunc(time.Duration(l.rng.IntN(3000))*time.Microsecond, func() { _ = h.Signal(syscall.Signal(signal)) })
 	for range 5 {
 		l.write(via)
@@ -32,6 +30,26 @@ func (l *lab) restart(name string, signal stopSignal, s setup) {
 	h := l.host(name)
 	l.stopUnderWrites(h, signal)
 	h.setup = s
+	l.start(h)
+}
+
+// tryChorad switches a member whose member table disagrees with Raft's configuration. chorad may
+// refuse that, but etcd must then start again.
+func (l *lab) tryChorad(name string, s setup) {
+	h := l.host(name)
+	etcd := h.setup
+	l.stopUnderWrites(h, terminate)
+	l.launch(h, s)
+	if h.WaitReady() == nil {
+		l.counts["disputed learners that chorad accepted"]++
+		return
+	}
+	if h.Alive() || !strings.Contains(fmt.Sprint(h.ExitError()), "exit status") {
+		fail("%v neither serves nor refuses to start:\n%s", h, lastWords(h))
+	}
+	l.counts["disputed learners that chorad refused"]++
+	h.disconnect()
+	h.setup = etcd
 	l.start(h)
 }
 

@@ -35,7 +35,7 @@ func plans(t *testing.T) []plan {
 		}
 		return all
 	}
-	for seed := harness.Seed(t); len(all) < harness.Size(4, 200); seed++ {
+	for seed := harness.Seed(t); len(all) < harness.Size(6, 200); seed++ {
 		if p := newPlan(seed); harness.Release() || !p.releaseOnly {
 			all = append(all, p)
 		}
@@ -87,6 +87,7 @@ func (l *lab) runPlan(p plan) {
 	for i, s := range p.steps {
 		done = append(done, fmt.Sprintf("%3d %s %s", i+1, time.Now().UTC().Format("15:04:05.000"), s.text))
 		s.run(l)
+		l.disarmOrphan()
 		l.write(l.anyVoter())
 		l.check()
 		l.checkMinority()
