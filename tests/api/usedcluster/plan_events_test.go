@@ -22,6 +22,7 @@ func (p *planner) quietEvent() { pick(p, p.changeData, p.changeData, p.restart)(
 
 func (p *planner) changeData() {
 	p.choose(
+		option{2, true, p.serve},
 		option{3, true, func() { p.add((*lab).changeUsers, "change users and roles") }},
 		option{3, !p.alarm, func() { p.add((*lab).changeLeases, "grant and revoke leases") }},
 		option{2, !p.alarm, func() {
@@ -37,6 +38,16 @@ func (p *planner) changeData() {
 		option{2, !p.auth, func() { p.auth = true; p.add((*lab).enableAuth, "enable authentication") }},
 		option{1, p.auth, func() { p.auth = false; p.add((*lab).disableAuth, "disable authentication") }},
 	)
+}
+
+// serve lets time pass, which for a cluster is writes.
+func (p *planner) serve() {
+	count := 1 + p.IntN(80)
+	p.add(func(l *lab) {
+		for range count {
+			l.write(l.anyVoter())
+		}
+	}, "take %d writes", count)
 }
 
 func (p *planner) restart() {

@@ -19,12 +19,12 @@ func (p *planner) past() {
 	p.add(func(l *lab) { l.found(founders, etcd) }, "found a cluster of %v with %v", founders, etcd)
 	p.changeData()
 
-	size := pick(p, 1, 2, 3, 3, 3)
+	size := pick(p, 1, 1, 2, 3, 3, 3)
 	for range 4 + p.IntN(7) {
 		p.choose(
 			option{6, true, func() { p.event(p.etcd) }},
 			option{3, p.count(isVoter) < size, func() { p.grow(p.etcd) }},
-			option{1, p.etcd.program != etcd37 && !(p.etcd.program == etcd36 && p.refusedUpdate), p.upgrade},
+			option{1, p.canUpgrade(), p.upgrade},
 			option{1, true, func() { p.restore(p.etcd.program, p.etcd) }},
 			option{1, true, p.forceNewCluster},
 		)
@@ -34,8 +34,18 @@ func (p *planner) past() {
 	}
 }
 
+func (p *planner) canUpgrade() bool {
+	if p.etcd.program == etcd36 {
+		return !p.refusedUpdate && (!p.v2Entries || p.etcd.snapshotCount != 0)
+	}
+	return p.etcd.program != etcd37
+}
+
 func (p *planner) upgrade() {
 	next := pick(p, upgrades[p.etcd.program]...)
+	if next == etcd37 && p.v2Entries {
+		p.churn()
+	}
 	// 3.5.0 reads the members from the database, and so revives the zombies (etcd's bug 13348).
 	if next == etcd350 && p.zombies {
 		next = etcd3516

@@ -3,7 +3,11 @@ package usedcluster
 // Plans the routes of docs/migration.md.
 
 func (p *planner) routes() {
-	p.choose(option{2, true, func() {}}, option{1, true, p.tryAndRollBack}, option{1, p.canUndo(), p.tryAndUndo})
+	for range pick(p, 0, 0, 1, 1, 2) {
+		p.choose(option{1, true, p.tryAndRollBack}, option{1, p.canUndo(), p.tryAndUndo})
+		p.serve()
+		p.events(1, p.etcd)
+	}
 	if p.etcd.updatePromotes && p.oneIn(8) {
 		p.disputeLearner()
 	}
@@ -89,7 +93,6 @@ func (p *planner) tryAndRollBack() {
 	}
 	signal := p.stopSignal()
 	p.add(func(l *lab) { l.rollBack(signal, whole) }, "%v all members, put the backups over %v, and start etcd", signal, savedNames)
-	p.events(1, p.etcd)
 }
 
 // canUndo reports whether one member can run chorad without raising the cluster version.
@@ -121,7 +124,6 @@ func (p *planner) tryAndUndo() {
 		m.setup = etcd
 		p.add(func(l *lab) { l.undoImport(m.name, signal, etcd) }, "%v %s, undo the import, and start %v", signal, m.name, etcd)
 	}
-	p.events(1, p.etcd)
 }
 
 // disputeLearner tries chorad while etcd disagrees with itself about a learner. Once the learner is

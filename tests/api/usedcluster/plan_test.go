@@ -48,6 +48,9 @@ type planner struct {
 	// refusedUpdate is set once the log has a refused change of a peer URL. etcd 3.7 applies such
 	// an entry to its member list when it restarts, so a plan has only one of the two.
 	refusedUpdate bool
+	// v2Entries is set once etcd 3.4 or 3.5 has written v2 requests to the log. etcd 3.7 panics on
+	// them, so an upgrade needs a Raft snapshot first.
+	v2Entries bool
 }
 
 func newPlan(seed uint64) plan {
@@ -117,6 +120,7 @@ func names(members []*plannedMember) []string {
 // useEtcd makes the program that of the cluster's etcd members.
 func (p *planner) useEtcd(etcd *program) {
 	p.etcd.program = etcd
+	p.v2Entries = p.v2Entries || etcd.minor < 6
 	p.releaseOnly = p.releaseOnly || etcd == etcd350
 }
 
