@@ -50,10 +50,11 @@ func needsLogin(err error) bool {
 		func(text string) bool { return strings.HasSuffix(err.Error(), text) })
 }
 
-// isTransient reports whether an election or a startup explains the error.
+// isTransient reports whether an election, a startup or an old cluster version explains the error.
 func isTransient(err error) bool {
 	code := status.Code(err)
 	return code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Canceled ||
+		errors.Is(err, rpctypes.ErrGRPCNotCapable) ||
 		code == codes.Unknown && slices.ContainsFunc([]string{"context deadline exceeded", "proposal dropped", "leader changed", "timed out"},
 			func(text string) bool { return strings.Contains(err.Error(), text) })
 }

@@ -58,11 +58,25 @@ func newLab(t *testing.T, seed uint64) *lab {
 		hosts: map[string]*host{}, counts: map[string]int{}}
 }
 
-// failure ends a run as a panic, which runPlan recovers. It does not fail the test directly,
+// failure ends a run as a panic, which failureOf recovers. It does not fail the test directly,
 // because it may be etcd's own.
 type failure string
 
 func fail(format string, args ...any) { panic(failure(fmt.Sprintf(format, args...))) }
+
+// failureOf runs the function, and returns its failure or "".
+func failureOf(run func()) (text string) {
+	defer func() {
+		problem := recover()
+		if known, ok := problem.(failure); ok {
+			text = string(known)
+		} else if problem != nil {
+			panic(problem)
+		}
+	}()
+	run()
+	return ""
+}
 
 func (l *lab) unique(prefix string) string {
 	l.serial++

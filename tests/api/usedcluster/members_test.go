@@ -3,6 +3,7 @@ package usedcluster
 // Changes the membership, and records the changes.
 
 import (
+	"context"
 	"crypto/sha1"
 	"encoding/binary"
 	"errors"
@@ -13,6 +14,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
 
 	"chorad.tests/api/harness"
 )
@@ -40,19 +42,29 @@ func (l *lab) listMembers(h *host) []*pb.Member {
 	return call(l, h, h.cluster().MemberList, &pb.MemberListRequest{}).Members
 }
 
+// addMember looks for the member before each attempt. If an earlier attempt has added a second
+// voter, there is no quorum to refuse another.
 func (l *lab) addMember(name string, learner bool) {
 	h, via := l.host(name), l.anyVoter()
-	response := call(l, via, via.cluster().MemberAdd, &pb.MemberAddRequest{PeerURLs: []string{h.PeerURL}, IsLearner: learner},
-		rpctypes.ErrGRPCPeerURLExist, rpctypes.ErrGRPCMemberExist)
-	h.id, h.learner, h.Existing = response.GetMember().GetID(), learner, true
-	// After a repeated request, only the member list has the ID. It may have lost its quorum.
-	if response == nil {
-		for _, m := range call(l, via, via.cluster().MemberList, &pb.MemberListRequest{}).Members {
-			if slices.Contains(m.PeerURLs, h.PeerURL) {
-				h.id = m.ID
+	add := func(ctx context.Context, request *pb.MemberAddRequest, _ ...grpc.CallOption) (*pb.Member, error) {
+		list, err := via.cluster().MemberList(ctx, &pb.MemberListRequest{})
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range list.Members {
+			if slices.Equal(m.PeerURLs, request.PeerURLs) {
+				return m, nil
 			}
 		}
+		response, err := via.cluster().MemberAdd(ctx, request)
+		return response.GetMember(), err
 	}
+	request := &pb.MemberAddRequest{PeerURLs: []string{h.PeerURL}, IsLearner: learner}
+	added := call(l, via, add, request, rpctypes.ErrGRPCPeerURLExist, rpctypes.ErrGRPCMemberExist)
+	if added == nil {
+		added = call(l, via, add, request)
+	}
+	h.id, h.learner, h.Existing = added.ID, learner, true
 	l.members = append(l.members, h)
 }
 

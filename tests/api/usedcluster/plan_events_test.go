@@ -2,7 +2,10 @@ package usedcluster
 
 // Plans the events of daily operation, which happen before, during and after a migration.
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 const maxVoters = 4
 
@@ -23,7 +26,7 @@ func (p *planner) quietEvent() { pick(p, p.changeData, p.changeData, p.restart)(
 func (p *planner) changeData() {
 	p.choose(
 		option{2, true, p.serve},
-		option{3, true, func() { p.add((*lab).changeUsers, "change users and roles") }},
+		option{3, p.canAddUsers(), func() { p.add((*lab).changeUsers, "change users and roles") }},
 		option{3, !p.alarm, func() { p.add((*lab).changeLeases, "grant and revoke leases") }},
 		option{2, !p.alarm, func() {
 			physical := p.oneIn(2)
@@ -35,9 +38,15 @@ func (p *planner) changeData() {
 		}},
 		option{1, !p.alarm, func() { p.alarm = true; p.add((*lab).raiseAlarm, "raise NOSPACE") }},
 		option{9, p.alarm, func() { p.alarm = false; p.add((*lab).disarm, "disarm NOSPACE") }},
-		option{2, !p.auth, func() { p.auth = true; p.add((*lab).enableAuth, "enable authentication") }},
+		option{2, !p.auth && p.canAddUsers(), func() { p.auth = true; p.add((*lab).enableAuth, "enable authentication") }},
 		option{1, p.auth, func() { p.auth = false; p.add((*lab).disableAuth, "disable authentication") }},
 	)
+}
+
+// canAddUsers is false while chorad must assume etcd 3.4, and no voter runs etcd.
+func (p *planner) canAddUsers() bool {
+	return p.etcd.program != etcd34 || p.count(runsEtcd)+p.count(isAbsent) == 0 ||
+		p.count(func(m *plannedMember) bool { return isVoter(m) && runsEtcd(m) }) > 0
 }
 
 // serve lets time pass, which for a cluster is writes.
@@ -64,6 +73,12 @@ func (p *planner) restart() {
 func (p *planner) switchTo(m *plannedMember, s setup) {
 	signal := p.stopSignal()
 	m.setup = s
+	if s.program == chorad && p.oneIn(5) {
+		delay := time.Duration(p.IntN(60)) * time.Millisecond
+		p.add(func(l *lab) { l.restartTwice(m.name, signal, s, delay) },
+			"%v %s, start it with %v, kill it after %v, and start it again", signal, m.name, s, delay)
+		return
+	}
 	p.add(func(l *lab) { l.restart(m.name, signal, s) }, "%v %s, and start it with %v", signal, m.name, s)
 }
 

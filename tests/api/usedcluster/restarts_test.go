@@ -12,7 +12,8 @@ import (
 // stopUnderWrites stops a member. If the others are a quorum, they take writes meanwhile.
 func (l *lab) stopUnderWrites(h *host, signal stopSignal) {
 	others := without(l.runningVoters(), h)
-	if len(others) < l.quorum() {
+	// etcd 3.5.0 can lose the entry that it is applying when it is killed (etcd's bug 13766).
+	if len(others) < l.quorum() || h.setup.program == etcd350 && signal == kill {
 		l.stop(signal, h)
 		return
 	}
@@ -30,6 +31,16 @@ func (l *lab) restart(name string, signal stopSignal, s setup) {
 	h := l.host(name)
 	l.stopUnderWrites(h, signal)
 	h.setup = s
+	l.start(h)
+}
+
+// restartTwice interrupts the first startup, and perhaps an import.
+func (l *lab) restartTwice(name string, signal stopSignal, s setup, delay time.Duration) {
+	h := l.host(name)
+	l.stopUnderWrites(h, signal)
+	l.launch(h, s)
+	time.Sleep(delay)
+	l.stop(kill, h)
 	l.start(h)
 }
 

@@ -73,28 +73,24 @@ func TestUsedClusters(t *testing.T) {
 
 func (l *lab) runPlan(p plan) {
 	var done []string
-	defer func() {
-		problem := recover()
-		if text, ok := problem.(failure); ok {
-			l.report(p, done, string(text))
-		} else if problem != nil {
-			panic(problem)
-		} else if l.t.Failed() {
-			l.report(p, done, "the error above has ended the run")
+	problem := failureOf(func() {
+		for i, s := range p.steps {
+			done = append(done, fmt.Sprintf("%3d %s %s", i+1, time.Now().UTC().Format("15:04:05.000"), s.text))
+			s.run(l)
+			l.disarmOrphan()
+			l.write(l.anyVoter())
+			l.check()
+			l.checkMinority()
+			l.counts["steps"]++
 		}
-		l.stop(kill, slices.Collect(maps.Values(l.hosts))...)
-	}()
-	for i, s := range p.steps {
-		done = append(done, fmt.Sprintf("%3d %s %s", i+1, time.Now().UTC().Format("15:04:05.000"), s.text))
-		s.run(l)
-		l.disarmOrphan()
 		l.write(l.anyVoter())
 		l.check()
-		l.checkMinority()
-		l.counts["steps"]++
+	})
+	l.stop(kill, slices.Collect(maps.Values(l.hosts))...)
+	if problem != "" {
+		l.report(p, done, problem)
+		return
 	}
-	l.write(l.anyVoter())
-	l.check()
 	l.counts["runs that passed"]++
 	if os.Getenv("CHORAD_SEEDS") != "" {
 		l.t.Logf("steps:\n%s", strings.Join(done, "\n"))
@@ -122,7 +118,6 @@ func (l *lab) report(p plan, done []string, problem string) {
 
 // keepFiles copies the data directories and the server logs.
 func (l *lab) keepFiles(to string) {
-	l.stop(kill, slices.Collect(maps.Values(l.hosts))...)
 	harness.Must(l.t, os.RemoveAll(to))
 	for name, h := range l.hosts {
 		harness.WriteFile(l.t, filepath.Join(to, name+".log"), h.Log(), 0o600)
