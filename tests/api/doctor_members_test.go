@@ -195,19 +195,27 @@ func TestDoctorCuresImportedLists(t *testing.T) {
 	}
 }
 
-// After a snapshot from etcd 3.5.16, the faulty release takes the promoted members for learners,
-// and does not know their client URLs.
-func TestDoctorCuresSoleVoter(t *testing.T) {
-	t.Parallel()
-	harness.ReleaseOnly(t)
+// joinBySnapshot lets the faulty release join three members of etcd 3.5.16, and returns it with its id.
+func joinBySnapshot(t *testing.T) (*harness.Cluster, *harness.Server, string) {
+	t.Helper()
 	opts := harness.Options{Args: append([]string{"--snapshot-count", "500"}, quickChanges.Args...)}
 	cluster := growEtcd(t, opts, harness.OldTool(t, "etcd-3.5.16"), false)
-	m1, m2 := cluster.Members[0], cluster.Members[1]
+	m1 := cluster.Members[0]
 	harness.Run(t, harness.Tool(t, "benchmark"), "--endpoints", m1.Endpoint, "--clients", "50",
 		"put", "--total", "6000").Expect(t, 0, "")
 	m4 := cluster.Join(releasedBinary(t, faultyRelease))
 	id := announceLearner(t, m1, m4.PeerURL)
 	startAndPromote(t, m1, m4, id)
+	return cluster, m4, id
+}
+
+// After a snapshot from etcd 3.5.16, the faulty release takes the promoted members for learners,
+// and does not know their client URLs.
+func TestDoctorCuresSoleVoter(t *testing.T) {
+	t.Parallel()
+	harness.ReleaseOnly(t)
+	cluster, m4, id := joinBySnapshot(t)
+	m1, m2 := cluster.Members[0], cluster.Members[1]
 	shutDown(m4)
 	m4.Restart(t)
 	awaitFinding(t, `critical members m4: .* because etcd has it\. \$ .*member remove `+id, "--endpoints", m4.Endpoint)
@@ -223,9 +231,21 @@ func TestDoctorCuresSoleVoter(t *testing.T) {
 	shutDown(m4)
 	ctlUntilDone(t, m2, "get", "health")
 	ctlUntilDone(t, m2, "member", "remove", id)
-	setAside(t, m4)
-	cluster.Forget(m4)
+	addAgain(t, cluster, m4)
 	requireCured(t, cluster)
+}
+
+// The WAL still has the configuration of the leader's snapshot, so the new release corrects the table.
+func TestUpgradeCorrectsVoters(t *testing.T) {
+	t.Parallel()
+	harness.ReleaseOnly(t)
+	cluster, m4, _ := joinBySnapshot(t)
+	shutDown(m4)
+	m4.SetBinary(harness.Chorad(t))
+	m4.Restart(t)
+	if list := m4.Etcdctl("member", "list").Expect(t, 0, ""); strings.Count(list, "false\n") != len(cluster.Members) {
+		t.Fatalf("not all members are voters:\n%s", list)
+	}
 }
 
 // A learner refuses both MemberList and the login.
