@@ -196,6 +196,12 @@ int cluster_check(const struct cluster *cluster,
 void cluster_apply(struct cluster *cluster,
                    const struct cluster_change *change);
 
+/* Notes a change that cluster_check has refused. If it adds a learner, a later promotion
+ * of that learner is accepted. This is not stored: after a restart, pass the changes
+ * again. Those that took effect are ignored. */
+void cluster_note_refusal(struct cluster *cluster,
+                          const struct cluster_change *change);
+
 /* Stores the name and the NULL-terminated client URLs that a member has published.
  * Ignores an unknown id. */
 void cluster_set_attributes(struct cluster *cluster, uint64_t id,
@@ -228,7 +234,8 @@ int cluster_load_conf_state(const struct cluster *cluster,
 
 /* Replaces the members, the removed ids and the version with those of `from`, and writes
  * only the records that differ. It keeps what a v2 store cannot express: vacancies, and
- * the name of a member that has not published its attributes. */
+ * the name of a member that has not published its attributes. It also keeps a learner that
+ * `from` has refused, because etcd lists a learner only if it has accepted it. */
 void cluster_adopt(struct cluster *cluster, const struct cluster *from);
 /* Deletes the record of a member that Raft does not have. Unlike a removal, this does
  * not record the id as removed. */

@@ -139,7 +139,9 @@ struct wal_contents {
     size_t entry_count;
     /* The WAL ended in a torn write, which was discarded. */
     bool repaired;
-    /* The last record is a sync mark. etcd writes none, so chorad made the last write. */
+    /* etcd writes no sync marks. These show whether chorad has written to the replayed
+     * segments, and whether it made the last write. */
+    bool has_mark;
     bool ends_in_mark;
 };
 

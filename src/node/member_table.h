@@ -18,15 +18,15 @@
  *   1. Take the authority's table. The v2 store is brought to the database's index by
  *      applying the WAL's entries with cluster_check, as a running member does.
  *   2. Compare each member that no later entry adds, promotes or removes with the
- *      configuration of the snapshot. Two differences are known bugs of the table, and are
- *      corrected: a member that Raft does not have, and a voter that is listed as a
- *      learner. Any other difference is an error.
+ *      configuration of the snapshot.
  *   3. If later entries have changed the table, compare it with the configuration that
- *      etcd 3.5 and later store in the database with each change. Any difference is an
- *      error.
+ *      etcd 3.5 and later store in the database with each change.
+ *
+ * Any difference is an error. The authority's table is not corrected, because the etcd
+ * members would go on validating changes against theirs, and so reach other verdicts.
  *
  * Invariant
- *   Raft opens, and a received store is installed, only after step 2 has passed.
+ *   A store from an import or a snapshot is put in place only after these steps.
  *
  * The functions block. They return ERR_INVALID, and log both sides in full, if the table
  * and the configuration contradict each other. The caller makes the corrections durable
@@ -56,8 +56,11 @@ int member_table_import(struct store *store,
 int member_table_receive(const char *dir, const struct raft_snapshot *snapshot,
                          struct errmsg *msg);
 
-/* Performs step 2 for a store that has applied the WAL up to entry `index`. Releases up to
- * 0.3.0 stored a received table without it. */
+/* Repeats step 2 at startup, for a store that has applied the WAL up to entry `index`.
+ * Releases up to 0.3.0 stored the database's table of a snapshot unchecked, so this corrects
+ * that table's two bugs: a voter that is listed as a learner, and a member that Raft does not
+ * have. Only a missing member is an error. It also lets the table recall the learners that
+ * it has refused (cluster_note_refusal). */
 int member_table_check(struct cluster *cluster, const struct wal_contents *log,
                        uint64_t index, struct errmsg *msg);
 

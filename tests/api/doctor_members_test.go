@@ -111,31 +111,28 @@ func requireCured(t *testing.T, cluster *harness.Cluster) {
 	}
 }
 
-// A member refuses a learner that the others accept if its --max-learners is lower. Its list then
-// lacks that member for good.
+// With a higher --max-learners, a member accepts a learner that the others refuse.
 func TestDoctorCuresMemberList(t *testing.T) {
 	t.Parallel()
-	cluster := harness.NewCluster(t, quickChanges, "", "")
+	cluster := harness.NewCluster(t, quickChanges, "", "", "")
 	m1, m2 := cluster.Members[0], cluster.Members[1]
-	m1.AddArgs("--max-learners", "2")
-	m2.AddArgs("--election-timeout", "50000")
+	m2.AddArgs("--max-learners", "2", "--election-timeout", "50000")
 	harness.Must(t, cluster.Run())
-	handLeadershipTo(t, cluster, m1)
 	ctlUntilDone(t, m1, "put", "kept", "value")
 
-	m3 := cluster.Join("")
-	m3.AddArgs("--max-learners", "2")
-	spare := announceLearner(t, m1, fmt.Sprint("http://127.0.0.1:", harness.FreePorts(t, 1)[0]))
-	id := announceLearner(t, m1, m3.PeerURL)
+	ports := harness.FreePorts(t, 2)
+	spare := announceLearner(t, m1, fmt.Sprint("http://127.0.0.1:", ports[0]))
+	refused := fmt.Sprint("http://127.0.0.1:", ports[1])
+	harness.Await(t, "the refusal", func() bool {
+		return strings.Contains(m1.Etcdctl("member", "add", "new", "--learner", "--peer-urls", refused).Stderr, "too many learner")
+	})
 	ctlUntilDone(t, m1, "member", "remove", spare)
-	startAndPromote(t, m1, m3, id)
 
-	// The only endpoint is the wrong member, which does not know m3.
-	awaitFinding(t, `critical members m2: .*list of m1, m3 has `+id+` \(m3\) as a voter`,
-		"--endpoints", m2.Endpoint).want(t, 4)
+	// The only endpoint is the wrong member.
+	awaitFinding(t, `critical members m2: .*`+refused, "--endpoints", m2.Endpoint).want(t, 4)
 	cure(t, "members", "--endpoints", m1.Endpoint)
 	harness.Await(t, "the exit of m2", func() bool { return !m2.Alive() })
-	m2.AddArgs("--max-learners", "2")
+	m2.AddArgs("--max-learners", "1")
 	addAgain(t, cluster, m2)
 	requireCured(t, cluster)
 }

@@ -6,6 +6,7 @@
 #include "chorad/base/file_system.h"
 #include "chorad/cluster.h"
 #include "chorad/data_dir.h"
+#include "chorad/import.h"
 #include "chorad/managed.h"
 #include "cmd/check.h"
 
@@ -92,11 +93,24 @@ static bool is_managed_directory(const char *data_dir)
     return managed;
 }
 
+/* ERR_NOTFOUND if etcd has run since the import, as for a directory without a store. */
+static int check_current_store(struct check *check, struct errmsg *msg)
+{
+    const struct options *options = check->options;
+    int err;
+
+    if (options->data_dir == NULL ||
+        !import_is_superseded(options->data_dir, options->wal_dir))
+        return check_directory(check, msg);
+    err = place_name(&check->place, options, msg);
+    return err < 0 ? err : ERR_NOTFOUND;
+}
+
 int doctor_collect_directory(const struct options *options,
                              struct doctor_cluster *cluster, struct errmsg *msg)
 {
     struct check check = {.options = options, .quiet = true};
-    int err = check_directory(&check, msg);
+    int err = check_current_store(&check, msg);
 
     cluster->offline = true;
     cluster->members_unknown = true;

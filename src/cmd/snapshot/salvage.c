@@ -95,9 +95,8 @@ static int build_salvaged(void *arg, const char *dir,
     if (err < 0)
         return err;
     if (s->db.is_file)
-        (void)snap_dir_warn_if_newer(s->db.snap_dir, s->options->wal_dir,
-                                     s->index);
-    else if (snap_dir_check_older(s->db.snap_dir, s->options->wal_dir, s->index,
+        (void)snap_dir_warn_if_newer(s->db.snap_dir, s->db.wal_dir, s->index);
+    else if (snap_dir_check_older(s->db.snap_dir, s->db.wal_dir, s->index,
                                   msg) < 0)
         return err_set(
             msg, ERR_INVALID,

@@ -214,6 +214,7 @@ int wal_replay_run_segment(struct wal_replay_run *run,
     for (uint32_t crc = r->crc;
          (err = wal_reader_next(r, &record, msg)) == 0 && !r->ended;
          crc = r->crc) {
+        run->contents->has_mark |= r->marked;
         err = replay_record(run, &record, crc, msg);
         if (err < 0)
             return err;

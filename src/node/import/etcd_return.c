@@ -31,10 +31,19 @@ static bool can_import_again(const char *data_dir, const struct leftover *db,
     return can;
 }
 
+/* On a WAL that chorad has begun, etcd before 3.7 starts with an empty database. That
+ * lacks the data of a restore, which is only in the store. */
+static bool is_etcds_directory(const char *data_dir, const struct leftover *db,
+                               const struct wal_contents *log)
+{
+    return leftover_was_imported(data_dir, db) || !log->has_mark;
+}
+
 bool etcd_has_returned(const char *data_dir, const struct leftover *db,
                        const struct wal_contents *log)
 {
     return leftover_has_changed(db) && !log->ends_in_mark &&
+           is_etcds_directory(data_dir, db, log) &&
            can_import_again(data_dir, db, log);
 }
 
@@ -44,10 +53,13 @@ bool import_is_superseded(const char *data_dir, const char *wal_dir)
     struct leftover db;
     bool is_superseded;
 
-    if (leftover_read(data_dir, &db, NULL) < 0 || !leftover_has_changed(&db) ||
-        wal_read(data_wal_path(data_dir, wal_dir).text,
-                 &(struct wal_options){.tail_only = true}, &log, NULL) < 0)
+    if (leftover_read(data_dir, &db, NULL) < 0 || !leftover_has_changed(&db))
         return false;
+    /* The WAL may be on another disk. Without it, the store cannot be trusted. */
+    if (wal_read(data_wal_path(data_dir, wal_dir).text,
+                 &(struct wal_options){.tail_only = true}, &log, NULL) < 0)
+        return db.is_readable && !db.is_snapshot &&
+               leftover_was_imported(data_dir, &db);
     is_superseded = etcd_has_returned(data_dir, &db, &log);
     wal_contents_close(&log);
     return is_superseded;
@@ -86,10 +98,12 @@ int set_store_aside(const struct import_config *config, uint64_t member_id,
         err = file_rename_durably(data_path(config->data_dir, DATA_STORE).text,
                                   to.text, msg);
     if (err == 0)
-        log_warn("etcd has run in this directory since the import, so its data "
-                 "replaces chorad's earlier store",
-                 LOG_STR("earlier-store", to.text),
-                 LOG_STR("remedy", "delete the earlier store unless you need "
-                                   "writes that were rolled back"));
+        log_warn(
+            "etcd has run in this directory since the import, so its data "
+            "replaces chorad's earlier store",
+            LOG_STR("earlier-store", to.text),
+            LOG_STR("remedy",
+                    "the earlier store has the writes that were rolled back, "
+                    "if any; delete it once you have checked the data"));
     return err;
 }

@@ -193,7 +193,7 @@ static int import_if_store_is_behind(struct import *t, struct errmsg *msg)
      * quota. */
     if (t->db.received)
         config.quota_bytes = 0;
-    return err < 0 ? err : import_database(t, &config, false, msg);
+    return err < 0 ? err : import_database(t, &config, !t->db.received, msg);
 }
 
 static int import_beside_store(struct import *t, struct errmsg *msg)

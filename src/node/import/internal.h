@@ -89,6 +89,8 @@ struct leftover {
 
 int leftover_read(const char *data_dir, struct leftover *db,
                   struct errmsg *msg);
+/* Returns whether any database has been imported in this directory. */
+bool leftover_was_imported(const char *data_dir, const struct leftover *db);
 /* Returns whether the file has data, and is not in the state that the note records. */
 bool leftover_has_changed(const struct leftover *db);
 /* Returns whether the file is a saved snapshot, or older than the imported database. */

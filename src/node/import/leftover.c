@@ -9,7 +9,8 @@
  *
  * import.c also refuses a database that is ahead of both the store and the WAL. Any other
  * file counts as etcd's own, with a warning: the note (note.c) may be lost, or an etcd
- * before 3.7 may have created the file in a failed startup. */
+ * before 3.7 may have created the file. If nothing was ever imported, it becomes db.stale
+ * at once. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -68,6 +69,12 @@ int leftover_read(const char *data_dir, struct leftover *db, struct errmsg *msg)
     read_leftover_content(path.text, db);
     db->is_snapshot = snapshot_has_sum(db->file_bytes) && !is_noted_file(db);
     return 0;
+}
+
+bool leftover_was_imported(const char *data_dir, const struct leftover *db)
+{
+    return db->note.exists ||
+           file_exists(data_path(data_dir, DATA_README).text);
 }
 
 /* etcd 3.4 raises the index only when it writes a key, but every version commits a
@@ -141,15 +148,11 @@ static int rename_to_stale(const char *data_dir, const char *name,
     return err;
 }
 
-/* If etcd is started while its database is named db.frozen, it can build a new
- * one from a complete WAL. db.frozen is then the older of the two. */
-static void retire_superseded(const char *data_dir)
+static void retire_now(const char *data_dir, const char *name)
 {
     struct errmsg msg = {""};
 
-    if (file_exists(data_path(data_dir, DATA_ETCD_DB).text) &&
-        file_exists(data_path(data_dir, DATA_ETCD_DB_FROZEN).text) &&
-        rename_to_stale(data_dir, DATA_ETCD_DB_FROZEN, &msg) < 0)
+    if (rename_to_stale(data_dir, name, &msg) < 0)
         log_warn("failed to retire etcd's database",
                  LOG_STR("error", msg.text));
 }
@@ -171,7 +174,16 @@ void leftover_accept(const struct import_config *config,
                                    "it, use `chorad snapshot restore`"));
     if (!db->is_readable)
         return;
-    retire_superseded(config->data_dir);
+    /* A note would make the next run of etcd here count as its return. */
+    if (!leftover_was_imported(config->data_dir, db)) {
+        retire_now(config->data_dir, db->name);
+        return;
+    }
+    /* If etcd is started while its database is named db.frozen, it can build a new
+     * one from a complete WAL. db.frozen is then the older of the two. */
+    if (file_exists(data_path(config->data_dir, DATA_ETCD_DB).text) &&
+        file_exists(data_path(config->data_dir, DATA_ETCD_DB_FROZEN).text))
+        retire_now(config->data_dir, DATA_ETCD_DB_FROZEN);
     if ((changed || db->note.file_bytes != db->file_bytes ||
          db->note.txid != db->info.txid) &&
         import_note_write(config->data_dir, &db->info, db->file_bytes, &msg) <

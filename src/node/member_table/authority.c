@@ -31,10 +31,7 @@ static bool is_v2_store_authority(const struct cluster *database,
 int table_resolve(struct cluster *database,
                   const struct table_evidence *evidence, struct errmsg *msg)
 {
-    int err;
-
     if (is_v2_store_authority(database, evidence->v2))
         cluster_adopt(database, evidence->v2);
-    err = table_check_unchanged(database, evidence, msg);
-    return err < 0 ? err : table_check_changed(database, evidence, msg);
+    return table_check_exact(database, evidence, msg);
 }

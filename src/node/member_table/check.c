@@ -1,5 +1,4 @@
-/* Compares a member table with Raft's configuration, and corrects the table where it is
- * certain to be wrong. */
+/* Compares a member table with Raft's configuration. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -96,55 +95,15 @@ static int report_contradiction(const struct comparison *c, uint64_t id,
                    seat_names[seat_in(c->raft, id)]);
 }
 
-/* ---- the two checks ---- */
-
-static bool is_known_table_bug(const struct comparison *c, uint64_t id)
-{
-    return seat_in(c->raft, id) == SEAT_NONE ||
-           (seat_in(c->raft, id) == SEAT_VOTER &&
-            seat_in(&c->table, id) == SEAT_LEARNER);
-}
-
-static void correct_seat(struct cluster *cluster, const struct comparison *c,
-                         uint64_t id)
-{
-    log_warn("corrected the member table to match Raft's configuration",
-             LOG_HEX("member-id", id),
-             LOG_STR("was", seat_names[seat_in(&c->table, id)]),
-             LOG_STR("is", seat_names[seat_in(c->raft, id)]),
-             LOG_STR("remedy", "run `chorad doctor` to compare the member "
-                               "lists of all members"));
-    if (seat_in(c->raft, id) == SEAT_NONE)
-        cluster_drop_member(cluster, id);
-    else
-        cluster_mark_voter(cluster, id);
-}
-
-int table_check_unchanged(struct cluster *cluster,
-                          const struct table_evidence *evidence,
-                          struct errmsg *msg)
-{
-    struct comparison c;
-    int err = 0;
-
-    if (evidence->conf.voters.count == 0)
-        return 0;
-    c = compare_seats(cluster, &evidence->conf, &evidence->changed);
-    for (size_t i = 0; i < c.differing.count && err == 0; i++)
-        if (!is_known_table_bug(&c, c.differing.ids[i]))
-            err = report_contradiction(&c, c.differing.ids[i], msg);
-    for (size_t i = 0; i < c.differing.count && err == 0; i++)
-        correct_seat(cluster, &c, c.differing.ids[i]);
-    close_comparison(&c);
-    return err;
-}
+/* ---- a table from etcd ---- */
 
 static int require_equal_seats(const struct cluster *cluster,
                                const struct raft_conf_state *conf,
+                               const struct raft_ids *except,
                                struct errmsg *msg)
 {
-    struct comparison c = compare_seats(cluster, conf, &(struct raft_ids){0});
-    int err = c.differing.count > 0
+    struct comparison c = compare_seats(cluster, conf, except);
+    int err = conf->voters.count > 0 && c.differing.count > 0
                   ? report_contradiction(&c, c.differing.ids[0], msg)
                   : 0;
 
@@ -154,22 +113,70 @@ static int require_equal_seats(const struct cluster *cluster,
 
 /* Until a change takes effect, the database's configuration may be the one from
  * before a restore. */
-int table_check_changed(const struct cluster *cluster,
-                        const struct table_evidence *evidence,
-                        struct errmsg *msg)
+static bool has_current_conf_state(const struct cluster *cluster,
+                                   const struct table_evidence *evidence)
 {
     struct raft_conf_state conf = cluster_raft_conf(cluster);
-    bool is_unchanged = raft_conf_state_equal(&conf, &evidence->conf);
-    int err;
+    bool has_changed = !raft_conf_state_equal(&conf, &evidence->conf);
 
     raft_conf_state_close(&conf);
-    if (is_unchanged || evidence->changed.count == 0 ||
-        cluster_minor_version(cluster) == MINOR_WITHOUT_CONF_STATE)
-        return 0;
-    err = cluster_load_conf_state(cluster, &conf, msg);
-    if (err == 0 && conf.voters.count > 0)
-        err = require_equal_seats(cluster, &conf, msg);
-    raft_conf_state_close(&conf);
+    return has_changed && evidence->changed.count > 0 &&
+           cluster_minor_version(cluster) != MINOR_WITHOUT_CONF_STATE;
+}
+
+int table_check_exact(const struct cluster *cluster,
+                      const struct table_evidence *evidence, struct errmsg *msg)
+{
+    struct raft_conf_state saved = {0};
+    int err =
+        require_equal_seats(cluster, &evidence->conf, &evidence->changed, msg);
+
+    if (err < 0 || !has_current_conf_state(cluster, evidence))
+        return err;
+    err = cluster_load_conf_state(cluster, &saved, msg);
+    if (err == 0)
+        err = require_equal_seats(cluster, &saved, &(struct raft_ids){0}, msg);
+    raft_conf_state_close(&saved);
+    return err;
+}
+
+/* ---- a table that an earlier release has stored ---- */
+
+static void correct_seat(struct cluster *cluster, const struct comparison *c,
+                         uint64_t id)
+{
+    enum seat seat = seat_in(c->raft, id);
+
+    log_warn(seat == SEAT_LEARNER
+                 ? "the member table has a voter that etcd's Raft did not count"
+                 : "corrected the member table to match Raft's configuration",
+             LOG_HEX("member-id", id),
+             LOG_STR("member-table", seat_names[seat_in(&c->table, id)]),
+             LOG_STR("raft-configuration", seat_names[seat]),
+             LOG_STR("remedy", "run `chorad doctor` to compare the member "
+                               "lists of all members"));
+    /* A voter is not demoted. Every member that has imported it counts its vote. */
+    if (seat == SEAT_NONE)
+        cluster_drop_member(cluster, id);
+    else if (seat == SEAT_VOTER)
+        cluster_mark_voter(cluster, id);
+}
+
+/* An error changes nothing. */
+static int correct_seats(struct cluster *cluster,
+                         const struct table_evidence *evidence,
+                         struct errmsg *msg)
+{
+    struct comparison c =
+        compare_seats(cluster, &evidence->conf, &evidence->changed);
+    int err = 0;
+
+    for (size_t i = 0; i < c.differing.count && err == 0; i++)
+        if (seat_in(&c.table, c.differing.ids[i]) == SEAT_NONE)
+            err = report_contradiction(&c, c.differing.ids[i], msg);
+    for (size_t i = 0; i < c.differing.count && err == 0; i++)
+        correct_seat(cluster, &c, c.differing.ids[i]);
+    close_comparison(&c);
     return err;
 }
 
@@ -177,11 +184,12 @@ int member_table_check(struct cluster *cluster, const struct wal_contents *log,
                        uint64_t index, struct errmsg *msg)
 {
     struct table_evidence evidence = {
-        .conf = raft_conf_state_copy(&log->snapshot.conf_state)};
+        .conf = raft_conf_state_copy(&log->snapshot.conf_state),
+        .stored = cluster};
     int err = table_replay(&evidence, log, index, msg);
 
-    if (err == 0)
-        err = table_check_unchanged(cluster, &evidence, msg);
+    if (err == 0 && evidence.conf.voters.count > 0)
+        err = correct_seats(cluster, &evidence, msg);
     table_evidence_close(&evidence);
     return err;
 }

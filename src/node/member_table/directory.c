@@ -231,9 +231,10 @@ int member_table_import(struct store *store,
     return err != ERR_INVALID
                ? err
                : err_set(msg, err,
-                         "%.200s. etcd's files are unchanged: start etcd "
-                         "again, remove that member with `etcdctl member "
-                         "remove` and add it again. Then write a key, so that "
-                         "etcd saves the change, and switch to chorad",
+                         "%.200s. etcd's files are unchanged. Start etcd "
+                         "again, run `etcdctl member remove` for each member "
+                         "that differs, and add those again that are running. "
+                         "Then write a key, so that etcd saves the change, and "
+                         "switch to chorad",
                          msg->text);
 }

@@ -19,6 +19,9 @@ struct table_evidence {
     struct raft_conf_state conf;
     /* The members that entries have added, promoted or removed since, or tried to. */
     struct raft_ids changed;
+    /* A table that has applied those entries, and learns again which learners it has
+     * refused. Borrowed; may be NULL. */
+    struct cluster *stored;
 };
 
 /* ---- authority.c ---- */
@@ -32,14 +35,10 @@ int table_resolve(struct cluster *database,
 
 /* ---- check.c ---- */
 
-/* Performs step 2. An error changes nothing. */
-int table_check_unchanged(struct cluster *cluster,
-                          const struct table_evidence *evidence,
-                          struct errmsg *msg);
-/* Performs step 3. */
-int table_check_changed(const struct cluster *cluster,
-                        const struct table_evidence *evidence,
-                        struct errmsg *msg);
+/* Performs steps 2 and 3. */
+int table_check_exact(const struct cluster *cluster,
+                      const struct table_evidence *evidence,
+                      struct errmsg *msg);
 
 /* ---- replay.c ---- */
 

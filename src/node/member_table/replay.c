@@ -25,9 +25,14 @@ static int replay_conf_change(struct table_evidence *evidence,
     change = cluster_change_of(&cc);
     if (change.type != CLUSTER_UPDATE)
         raft_ids_add(&evidence->changed, change.id);
-    if (evidence->v2 != NULL &&
-        cluster_check(evidence->v2, &change, V2_MAX_LEARNERS) == 0)
+    if (evidence->stored != NULL)
+        cluster_note_refusal(evidence->stored, &change);
+    if (evidence->v2 == NULL)
+        return 0;
+    if (cluster_check(evidence->v2, &change, V2_MAX_LEARNERS) == 0)
         cluster_apply(evidence->v2, &change);
+    else
+        cluster_note_refusal(evidence->v2, &change);
     return 0;
 }
 

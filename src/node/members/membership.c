@@ -229,6 +229,7 @@ static int change_configuration(struct members *members,
     if (err == 0)
         err = raft_apply_conf_change(members->engine->raft, cc, &conf);
     if (err < 0) {
+        cluster_note_refusal(members->domain->cluster, &change);
         log_error("Validation on configuration change failed",
                   LOG_HEX("member-id", change.id),
                   LOG_STR("error", err_text(err)));

@@ -2,6 +2,9 @@
  * startup. */
 #include "internal.h"
 
+#include "chorad/base/file.h"
+#include "chorad/data_dir.h"
+
 #include <string.h>
 
 /* Shortens the text in `msg` if the advice would not fit otherwise. */
@@ -12,6 +15,16 @@ static void append_remedy(struct errmsg *msg, const char *advice)
     (void)err_set(msg, ERR_CORRUPT, "%.*s. %s", room, msg->text, advice);
 }
 
+/* The store has entries that the WAL lacks, and chorad has never written to that WAL. */
+static bool may_be_rolled_back(const struct boot *boot)
+{
+    const char *data_dir = boot->startup->config->data_dir;
+
+    return boot->log.hard_state.term > 0 && !boot->log.has_mark &&
+           startup_is(&boot->facts, WAL_DAMAGED) &&
+           file_exists(data_path(data_dir, DATA_ETCD_DB).text);
+}
+
 void boot_advise(struct boot *boot, int err, struct errmsg *msg)
 {
     static const char salvage[] =
@@ -20,6 +33,9 @@ void boot_advise(struct boot *boot, int err, struct errmsg *msg)
     static const char backup[] =
         "If these files were copied from a running member, back up with "
         "`etcdctl snapshot save` or --backup-url instead";
+    static const char rollback[] =
+        "If the whole cluster was rolled back to etcd's files, move " DATA_STORE
+        " out of the directory instead, and chorad imports them again";
     const struct startup_facts *facts = &boot->facts;
     /* A store that has opened and has applied entries may be intact, even if it
      * cannot be used with this WAL. */
@@ -30,7 +46,9 @@ void boot_advise(struct boot *boot, int err, struct errmsg *msg)
     if (err < 0 || boot->cause.text[0] == '\0' ||
         startup_is(facts, WAL_FOREIGN))
         return;
-    if (store_opens || startup_is(facts, WAL_DAMAGED))
+    if (may_be_rolled_back(boot))
+        append_remedy(&boot->cause, rollback);
+    else if (store_opens || startup_is(facts, WAL_DAMAGED))
         append_remedy(&boot->cause, salvage);
     else if (startup_is(facts, STORE_UNUSABLE))
         append_remedy(&boot->cause, backup);

@@ -23,6 +23,8 @@ static int apply_change_without_raft(const struct startup *startup,
     if (cluster_check(domain->cluster, &change,
                       startup->config->max_learners) == 0)
         cluster_apply(domain->cluster, &change);
+    else
+        cluster_note_refusal(domain->cluster, &change);
     conf = cluster_raft_conf(domain->cluster);
     cluster_save_conf_state(domain->cluster, conf.voters.ids, conf.voters.count,
                             conf.learners.ids, conf.learners.count);

@@ -63,7 +63,7 @@ static int check_promotion(const struct cluster *cluster, uint64_t id)
     const struct cluster_member *member = members_find(cluster, id);
 
     if (member == NULL)
-        return ERR_MEMBER_NOT_FOUND;
+        return refused_find(cluster, id) != NULL ? 0 : ERR_MEMBER_NOT_FOUND;
     return member->is_learner ? 0 : ERR_NOT_LEARNER;
 }
 
@@ -152,16 +152,6 @@ static void forget_member(struct cluster *cluster, uint64_t id, bool vacate)
     log_info("removed member", LOG_HEX("removed-remote-peer-id", id));
 }
 
-static void promote_learner(struct cluster *cluster, uint64_t id)
-{
-    struct cluster_member *member = members_find(cluster, id);
-
-    member->is_learner = false;
-    member_persist(cluster, member);
-    vacancy_fill(cluster, member);
-    log_info("promote member", LOG_HEX("promoted-member-id", id));
-}
-
 static void add_new_member(struct cluster *cluster,
                            struct cluster_member *member)
 {
@@ -171,8 +161,25 @@ static void add_new_member(struct cluster *cluster,
              LOG_STR("added-peer-peer-urls",
                      member->peer_urls[0] != NULL ? member->peer_urls[0] : ""),
              LOG_BOOL("added-peer-is-learner", member->is_learner));
+    refused_forget(cluster, member->id);
     members_insert(cluster, *member);
     *member = (struct cluster_member){0};
+}
+
+static void promote_learner(struct cluster *cluster, uint64_t id)
+{
+    if (members_find(cluster, id) == NULL) {
+        struct cluster_member refused =
+            cluster_member_copy(refused_find(cluster, id));
+
+        log_warn("the cluster has accepted a learner that this member refused",
+                 LOG_HEX("member-id", id),
+                 LOG_STR("remedy", "give all members the same --max-learners"));
+        add_new_member(cluster, &refused);
+    }
+    cluster_mark_voter(cluster, id);
+    vacancy_fill(cluster, members_find(cluster, id));
+    log_info("promote member", LOG_HEX("promoted-member-id", id));
 }
 
 /* An update changes only the member's peer URLs. */
@@ -215,7 +222,9 @@ void cluster_apply(struct cluster *cluster, const struct cluster_change *change)
 void cluster_set_attributes(struct cluster *cluster, uint64_t id,
                             const char *name, char *const *client_urls)
 {
-    struct cluster_member *member = members_find(cluster, id);
+    struct cluster_member *listed = members_find(cluster, id);
+    struct cluster_member *member =
+        listed != NULL ? listed : refused_find(cluster, id);
 
     /* The member may have been removed after it proposed the request. */
     if (member == NULL) {
@@ -227,7 +236,8 @@ void cluster_set_attributes(struct cluster *cluster, uint64_t id,
     strings_free(member->client_urls);
     member->name = mem_strdup(name);
     member->client_urls = strings_copy(client_urls);
-    member_persist(cluster, member);
+    if (listed != NULL)
+        member_persist(cluster, member);
 }
 
 int cluster_set_v2_attributes(struct cluster *cluster,

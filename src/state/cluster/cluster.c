@@ -286,6 +286,7 @@ void cluster_close(struct cluster *cluster)
     free(cluster->members);
     free(cluster->removed);
     cluster_list_close(&cluster->vacancies);
+    cluster_list_close(&cluster->refused);
     free(cluster->version);
     free(cluster->storage_version);
     free(cluster->downgrade);

@@ -56,9 +56,14 @@ static void adopt_removed(struct cluster *cluster, const struct cluster *from)
 
 void cluster_adopt(struct cluster *cluster, const struct cluster *from)
 {
-    for (size_t i = cluster->len; i-- > 0;)
-        if (members_find(from, cluster->members[i].id) == NULL)
-            members_remove(cluster, cluster->members[i].id);
+    for (size_t i = cluster->len; i-- > 0;) {
+        uint64_t id = cluster->members[i].id;
+
+        if (refused_find(from, id) != NULL)
+            adopt_member(cluster, *refused_find(from, id));
+        else if (members_find(from, id) == NULL)
+            members_remove(cluster, id);
+    }
     for (size_t i = 0; i < from->len; i++)
         adopt_member(cluster, from->members[i]);
     adopt_removed(cluster, from);

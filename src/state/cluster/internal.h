@@ -12,6 +12,7 @@ struct cluster {
     uint64_t *removed; /* sorted */
     size_t removed_len;
     struct cluster_list vacancies; /* in no order */
+    struct cluster_list refused;   /* oldest first; only in memory */
     char *version;
     char *storage_version;
     char *downgrade; /* the target; NULL: none */
@@ -43,6 +44,12 @@ void member_persist(struct cluster *cluster,
 /* Writes a removed member's record: REMOVED_VALUE, or its JSON for a vacancy. */
 #define REMOVED_VALUE "removed"
 void removed_persist(struct cluster *cluster, uint64_t id, const char *value);
+
+/* ---- refused.c ---- */
+
+/* Returns the refused learner with that id, or NULL. */
+struct cluster_member *refused_find(const struct cluster *cluster, uint64_t id);
+void refused_forget(struct cluster *cluster, uint64_t id);
 
 /* ---- vacancy.c ---- */
 

@@ -322,6 +322,14 @@ int cluster_list_read(struct bytes json, struct cluster_list *out)
     return err;
 }
 
+void member_list_drop(struct cluster_list *list, struct cluster_member *member)
+{
+    size_t after = --list->n - (size_t)(member - list->members);
+
+    cluster_member_close(member);
+    memmove(member, member + 1, after * sizeof(*member));
+}
+
 void cluster_list_close(struct cluster_list *list)
 {
     for (size_t i = 0; i < list->n; i++)

@@ -10,6 +10,9 @@
 char **strings_copy(char *const *list);
 void strings_free(char **list);
 
+/* Closes a member of the list and removes it. */
+void member_list_drop(struct cluster_list *list, struct cluster_member *member);
+
 /* Append the two JSON objects that describe a member: name and clientURLs, without
  * empty fields; and peerURLs and isLearner. */
 void json_append_attributes(struct buf *out,

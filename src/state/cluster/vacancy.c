@@ -67,15 +67,6 @@ static struct cluster_member *vacancy_for(const struct cluster *cluster,
                              urls);
 }
 
-static void drop_listed(struct cluster_list *list,
-                        struct cluster_member *member)
-{
-    size_t after = --list->n - (size_t)(member - list->members);
-
-    cluster_member_close(member);
-    memmove(member, member + 1, after * sizeof(*member));
-}
-
 void vacancy_load(struct cluster *cluster, uint64_t id, struct bytes value)
 {
     struct cluster_list *list = &cluster->vacancies;
@@ -109,7 +100,7 @@ void vacancy_close(struct cluster *cluster, char *const *urls)
 
     while ((vacancy = vacancy_at(cluster, urls)) != NULL) {
         removed_persist(cluster, vacancy->id, REMOVED_VALUE);
-        drop_listed(&cluster->vacancies, vacancy);
+        member_list_drop(&cluster->vacancies, vacancy);
     }
 }
 

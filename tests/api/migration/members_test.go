@@ -206,3 +206,39 @@ func TestUpdatedLearnerStaysALearnerInEtcd(t *testing.T) {
 	member(s, "update", id, "--peer-urls", "http://127.0.0.1:2").Expect(t, 0, "")
 	requireSameList(t, s, cluster.Members[1])
 }
+
+// etcd 3.4 accepts a second learner, because it no longer counts the updated one.
+func TestImportKeepsVoterThatWasASecondLearner(t *testing.T) {
+	t.Parallel()
+	etcd := harness.OldTool(t, "etcd-3.4")
+	cluster := harness.StartCluster(t, oldOptions(), etcd)
+	first := cluster.Members[0]
+	updated, updatedID := joinAsLearner(t, cluster, etcd)
+	member(first, "update", updatedID, "--peer-urls", updated.PeerURL).Expect(t, 0, "")
+	second, id := joinAsLearner(t, cluster, etcd)
+	promote(t, cluster, second, id)
+	member(first, "remove", updatedID).Expect(t, 0, "")
+	cluster.Forget(updated)
+	fill(t, first, 0, 1, 1, 10)
+	switchTo(t, first, harness.Chorad(t))
+	requireSameList(t, first, second)
+}
+
+// The new member has the default limit of one learner.
+func TestJoinAfterTwoLearners(t *testing.T) {
+	t.Parallel()
+	etcd := harness.Tool(t, "etcd")
+	cluster := harness.StartCluster(t, oldOptions("--max-learners=2"), etcd)
+	first := cluster.Members[0]
+	spare, err := addLearner(t, first, "http://127.0.0.1:1")
+	harness.Must(t, err)
+	second := cluster.Join(etcd)
+	id, err := addLearner(t, first, second.PeerURL)
+	harness.Must(t, err)
+	member(first, "remove", spare).Expect(t, 0, "")
+	harness.Must(t, second.Launch())
+	promote(t, cluster, second, id)
+	s, id := joinAsLearner(t, cluster, "", "--max-learners=1")
+	promote(t, cluster, s, id)
+	requireSameList(t, s, first)
+}

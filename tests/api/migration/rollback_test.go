@@ -55,6 +55,14 @@ func TestSecondMigrationTakesEtcdsData(t *testing.T) {
 			harness.Run(t, chorad, "export", "--data-dir", s.DataDir, "--to", out).Expect(t, 1, "etcd has run")
 			harness.Run(t, chorad, "snapshot", "restore", s.DataDir, "--skip-hash-check", "--data-dir", out).Expect(t, 1, "")
 			harness.Run(t, chorad, "snapshot", "status", database(s)).Expect(t, 0, ", 30, ")
+			if report := harness.Run(t, chorad, "doctor", "--data-dir", s.DataDir).Stdout; !strings.Contains(report, "the directory is etcd's") {
+				t.Fatal(report)
+			}
+			// Nor does it if the WAL is on another disk.
+			wal := filepath.Join(s.DataDir, "member/wal")
+			harness.Must(t, os.Rename(wal, wal+".elsewhere"))
+			harness.Run(t, chorad, "snapshot", "restore", s.DataDir, "--skip-hash-check", "--data-dir", out).Expect(t, 1, "")
+			harness.Must(t, os.Rename(wal+".elsewhere", wal))
 
 			for range 2 {
 				switchTo(t, s, chorad)
@@ -137,4 +145,39 @@ func TestExportAfterMigrationFromOldEtcd(t *testing.T) {
 		switchTo(t, s, binary)
 		requireKeys(t, s, 10)
 	}
+}
+
+// On a restored directory, etcd 3.5 starts with an empty database.
+func TestRestoredKeysSurviveAStartOfEtcd(t *testing.T) {
+	t.Parallel()
+	source := harness.Start(t, harness.Options{})
+	fill(t, source, 0, 10, 10, 10)
+	s := restore(t, harness.Chorad(t), save(t, source))
+	const ready = "ready to serve client requests"
+	for range 2 {
+		startups := strings.Count(s.Log(), ready)
+		s.SetBinary(harness.Tool(t, "etcd-3.5"))
+		harness.Must(t, s.Launch())
+		harness.Await(t, "etcd's startup", func() bool { return strings.Count(s.Log(), ready) > startups || !s.Alive() })
+		switchTo(t, s, harness.Chorad(t))
+		requireKeys(t, s, 10)
+		stop(t, s)
+	}
+}
+
+// Only the store shows that the WAL once had more entries, so chorad leaves the decision to the operator.
+func TestRollbackWithoutAStartOfEtcd(t *testing.T) {
+	t.Parallel()
+	s, backup := harness.Start(t, etcdOptions(t)), harness.TempDir(t)
+	fill(t, s, 0, 10, 10, 10)
+	stop(t, s)
+	copyOver(t, s.DataDir, backup)
+	switchTo(t, s, harness.Chorad(t))
+	fill(t, s, 10, 20, 10, 10)
+	stop(t, s)
+	copyOver(t, backup, s.DataDir)
+	requireRefusal(t, s, "rolled back to etcd's files, move member/kv out")
+	harness.Must(t, os.Rename(filepath.Join(s.DataDir, "member/kv"), filepath.Join(backup, "kv")))
+	s.Restart(t)
+	requireKeys(t, s, 10)
 }

@@ -179,7 +179,9 @@ static void test_authority_of_each_version(void **state)
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         make_database(
-            t, (struct database_state){"189/23", cases[i].database_version});
+            t, (struct database_state){
+                   strstr(cases[i].url, "db") != NULL ? "12/3" : "189/23",
+                   cases[i].database_version});
         assert_int_equal(
             receive(t, make_snapshot("12/3", cases[i].v2_version, "12/3")), 0);
         assert_stored(t, "12/3", cases[i].url);
@@ -200,13 +202,23 @@ static void test_contradiction_is_refused(void **state)
     }
 }
 
+/* The other members of etcd 3.6 would refuse a new member at the URL of number 9. */
+static void test_leftover_member_in_the_authority_is_refused(void **state)
+{
+    struct table_test *t = *state;
+
+    make_database(t, (struct database_state){"129", "3.6.0"});
+    assert_int_equal(receive(t, make_snapshot("129", "3.6.0", "12")),
+                     ERR_INVALID);
+}
+
 static void test_database_ahead_of_message_is_not_corrected(void **state)
 {
     struct table_test *t = *state;
 
     make_database(t, (struct database_state){"12/3", "3.7.0", .index = 11});
     assert_int_equal(receive(t, make_snapshot("12/3", "3.7.0", "12/3")), 0);
-    assert_int_equal(receive(t, make_snapshot("12", "3.7.0", "12")),
+    assert_int_equal(receive(t, make_snapshot("12", "3.5.0", "12")),
                      ERR_INVALID);
     assert_stored(t, "12/3", "http://db1");
 }
@@ -309,6 +321,17 @@ static void test_second_learner_depends_on_version(void **state)
     assert_stored(t, "1/23", "http://db1");
 }
 
+/* An old etcd does not count a learner whose URL was updated. */
+static void test_learner_in_the_database_was_accepted(void **state)
+{
+    struct table_test *t = *state;
+
+    write_snap_file(t, "1", "3.5.0");
+    make_database(t, (struct database_state){"1/23", "3.5.0", "1/23"});
+    assert_int_equal(import(t, make_log("1", "234")), 0);
+    assert_stored(t, "1/23", "http://v1");
+}
+
 static void test_changes_are_checked_against_the_database(void **state)
 {
     struct table_test *t = *state;
@@ -316,7 +339,7 @@ static void test_changes_are_checked_against_the_database(void **state)
     write_snap_file(t, "1", "3.5.0");
     make_database(t, (struct database_state){"1", "3.5.0", "1/3"});
     assert_int_equal(import(t, make_log("1", "23")), ERR_INVALID);
-    assert_non_null(strstr(t->msg.text, "start etcd again"));
+    assert_non_null(strstr(t->msg.text, "Start etcd again"));
 }
 
 /* A restore leaves the earlier cluster's configuration in the database. */
@@ -339,9 +362,10 @@ static void test_without_a_snap_file(void **state)
 {
     struct table_test *t = *state;
 
-    make_database(t, (struct database_state){"19/2", "3.4.0"});
+    make_database(t, (struct database_state){"12", "3.4.0"});
     assert_int_equal(import(t, make_log("", "")), ERR_NOTFOUND);
     assert_non_null(strstr(t->msg.text, "no usable .snap file"));
+    assert_int_equal(import(t, make_log("1", "")), ERR_INVALID);
     assert_int_equal(import(t, make_log("12", "")), 0);
     assert_stored(t, "12", "http://db1");
 }
@@ -369,6 +393,45 @@ static void test_stored_table_is_checked(void **state)
     wal_contents_close(&log);
 }
 
+static void test_stored_voter_is_kept(void **state)
+{
+    struct table_test *t = *state;
+    struct wal_contents log = make_log("1/2", "");
+    struct cluster *cluster = cluster_new();
+
+    fill_table(cluster, "12", "db", "3.7.0");
+    assert_int_equal(member_table_check(cluster, &log, 10, &t->msg), 0);
+    assert_false(cluster_find(cluster, 2)->is_learner);
+    cluster_close(cluster);
+    wal_contents_close(&log);
+}
+
+static int check_promotion_of(const struct cluster *cluster, uint64_t id)
+{
+    char *json = cluster_promote_json(id);
+    int err = cluster_check(
+        cluster,
+        &(struct cluster_change){CLUSTER_ADD, id, bytes_of_string(json)}, 1);
+
+    free(json);
+    return err;
+}
+
+static void test_refused_learner_is_recalled(void **state)
+{
+    struct table_test *t = *state;
+    struct wal_contents log = make_log("1", "23");
+    struct cluster *cluster = cluster_new();
+
+    fill_table(cluster, "1/2", "db", "3.7.0");
+    assert_int_equal(member_table_check(cluster, &log, 12, &t->msg), 0);
+    assert_null(cluster_find(cluster, 3));
+    assert_int_equal(check_promotion_of(cluster, 3), 0);
+    assert_int_equal(check_promotion_of(cluster, 4), ERR_MEMBER_NOT_FOUND);
+    cluster_close(cluster);
+    wal_contents_close(&log);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, table_setup, table_teardown)
 
 int main(void)
@@ -382,7 +445,11 @@ int main(void)
         TEST(test_changes_are_checked_against_the_database),
         TEST(test_configuration_from_before_a_restore),
         TEST(test_without_a_snap_file),
+        TEST(test_leftover_member_in_the_authority_is_refused),
+        TEST(test_learner_in_the_database_was_accepted),
         TEST(test_stored_table_is_checked),
+        TEST(test_stored_voter_is_kept),
+        TEST(test_refused_learner_is_recalled),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
