@@ -153,15 +153,13 @@ func TestRestoredKeysSurviveAStartOfEtcd(t *testing.T) {
 	source := harness.Start(t, harness.Options{})
 	fill(t, source, 0, 10, 10, 10)
 	s := restore(t, harness.Chorad(t), save(t, source))
-	const ready = "ready to serve client requests"
-	for range 2 {
-		startups := strings.Count(s.Log(), ready)
-		s.SetBinary(harness.Tool(t, "etcd-3.5"))
-		harness.Must(t, s.Launch())
-		harness.Await(t, "etcd's startup", func() bool { return strings.Count(s.Log(), ready) > startups || !s.Alive() })
-		switchTo(t, s, harness.Chorad(t))
-		requireKeys(t, s, 10)
-		stop(t, s)
+	s.SetBinary(harness.Tool(t, "etcd-3.5"))
+	s.Restart(t)
+	switchTo(t, s, harness.Chorad(t))
+	requireKeys(t, s, 10)
+	// A note would make that database count as imported.
+	if exists(filepath.Join(s.DataDir, "member/imported")) || !exists(database(s)+".stale") {
+		t.Fatal("etcd's database is still in use")
 	}
 }
 
