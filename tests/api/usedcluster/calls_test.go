@@ -134,13 +134,27 @@ func (l *lab) status(h *host) *pb.StatusResponse {
 	return call(l, h, h.maintenance().Status, &pb.StatusRequest{})
 }
 
-// awaitServing waits until a member has a leader.
+// awaitServing waits until a member has a leader. Meanwhile, it appends an entry every second: after
+// a snapshot that skips 5,000 entries, etcd cannot finish its startup until it has applied one more.
 func (l *lab) awaitServing(h *host) {
+	appended := time.Now()
 	l.await(fmt.Sprint("a leader of ", h), func() error {
-		if l.status(h).Leader == 0 {
+		if others := without(l.runningVoters(), h); len(others) > 0 && time.Since(appended) > time.Second {
+			ctx, cancel := l.context(electionTimeout)
+			defer cancel()
+			_, _ = others[0].kv().DeleteRange(ctx, noChange)
+			appended = time.Now()
+		}
+		ctx, cancel := l.context(5 * electionTimeout)
+		defer cancel()
+		response, err := h.maintenance().Status(ctx, &pb.StatusRequest{})
+		if needsLogin(err) {
+			l.logIn(h, 5*electionTimeout)
+		}
+		if err == nil && response.Leader == 0 {
 			return errors.New("it has none")
 		}
-		return nil
+		return err
 	})
 }
 

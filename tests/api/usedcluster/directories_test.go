@@ -99,7 +99,7 @@ func (l *lab) rollBack(signal stopSignal, wholeCluster bool) {
 		} else {
 			l.command("tar", "-C", h.DataDir, "-xf", path)
 		}
-		harness.Must(l.t, os.RemoveAll(path))
+		must(os.RemoveAll(path))
 		h.setup = l.backup.setups[h]
 	}
 	if wholeCluster {
@@ -122,7 +122,7 @@ func (l *lab) undoImport(name string, signal stopSignal, s setup) {
 	h := l.host(name)
 	l.stopUnderWrites(h, signal)
 	if err := os.Rename(database(h)+".frozen", database(h)); !errors.Is(err, fs.ErrNotExist) {
-		harness.Must(l.t, err)
+		must(err)
 	}
 	h.setup = s
 	l.start(h)

@@ -64,6 +64,12 @@ type failure string
 
 func fail(format string, args ...any) { panic(failure(fmt.Sprintf(format, args...))) }
 
+func must(err error) {
+	if err != nil {
+		fail("%v", err)
+	}
+}
+
 // failureOf runs the function, and returns its failure or "".
 func failureOf(run func()) (text string) {
 	defer func() {
@@ -137,7 +143,7 @@ func (l *lab) launch(h *host, s setup, flags ...string) {
 	// A simple token of etcd 3.4 is valid on no later version, and a learner cannot issue its own.
 	key := harness.WriteFile(l.t, filepath.Join(l.dir, h.Name+".key"), strings.Repeat("k", 32), 0o600)
 	h.SetArgs(slices.Concat(s.flags(), flags, []string{"--auth-token=jwt,sign-method=HS256,ttl=1h,priv-key=" + key})...)
-	harness.Must(l.t, h.Launch())
+	must(h.Launch())
 	h.conn = dial(l.t, h)
 	l.sawChorad = l.sawChorad || s.program == chorad
 }
@@ -200,7 +206,7 @@ func (l *lab) await(what string, attempt func() error) {
 		}
 		for _, h := range l.running() {
 			if !h.Alive() {
-				fail("%v has exited (%v):\n%s", h, h.ExitError(), lastWords(h))
+				failExited(h)
 			}
 		}
 		if time.Now().After(deadline) {
@@ -209,6 +215,8 @@ func (l *lab) await(what string, attempt func() error) {
 		time.Sleep(pause)
 	}
 }
+
+func failExited(h *host) { fail("%v has exited (%v):\n%s", h, h.ExitError(), lastWords(h)) }
 
 // lastWords returns the end of the server log without Go's stack traces.
 func lastWords(h *host) string {

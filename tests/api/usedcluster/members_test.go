@@ -127,7 +127,7 @@ func (l *lab) remove(name string) {
 func (l *lab) discard(hosts ...*host) {
 	l.stop(kill, hosts...)
 	for _, h := range hosts {
-		harness.Must(l.t, os.RemoveAll(h.DataDir))
+		must(os.RemoveAll(h.DataDir))
 	}
 }
 

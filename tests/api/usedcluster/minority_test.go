@@ -14,9 +14,16 @@ import (
 	"chorad.tests/api/harness"
 )
 
+func send(h *host, signal syscall.Signal) {
+	if h.Signal(signal) != nil {
+		<-h.Exited()
+		failExited(h)
+	}
+}
+
 // freeze returns when every thread of the process has stopped.
 func (l *lab) freeze(h *host) {
-	harness.Must(l.t, h.Signal(syscall.SIGSTOP))
+	send(h, syscall.SIGSTOP)
 	l.await(fmt.Sprint("the threads of ", h, " to stop"), func() error {
 		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", h.Pid()))
 		for _, path := range threads {
@@ -55,7 +62,7 @@ func (l *lab) checkMinority() {
 	}
 	clients.Wait()
 	for _, h := range frozen {
-		harness.Must(l.t, h.Signal(syscall.SIGCONT))
+		send(h, syscall.SIGCONT)
 	}
 	for i, err := range results {
 		if err == nil {

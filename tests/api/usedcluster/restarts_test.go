@@ -87,6 +87,7 @@ func (l *lab) catchUp(name string, signal stopSignal, senderName string) {
 	l.lead(sender)
 	logged := len(h.Log())
 	l.start(h)
+	l.write(sender)
 	l.checkMember(h)
 	l.countSnapshot(h, logged, "lagging")
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -97,7 +98,12 @@ func (l *lab) runPlan(p plan) {
 	}
 }
 
-// report fails the test, unless chorad has not run yet.
+// etcd350Replay matches a panic of etcd 3.5.0 at startup. It reads the members from the database, and
+// then replays the removal of one that is no longer there (etcd's bug 13348). That depends on the
+// index of its last Raft snapshot, so a plan cannot avoid it.
+var etcd350Replay = regexp.MustCompile(`(?s)^\w+ \(etcd-3\.5\.0\) has exited.*unexpected removal of unknown remote peer`)
+
+// report fails the test, unless chorad has not run yet, or the failure is a known one of etcd.
 func (l *lab) report(p plan, done []string, problem string) {
 	tier := ""
 	if p.releaseOnly {
@@ -105,7 +111,7 @@ func (l *lab) report(p plan, done []string, problem string) {
 	}
 	text := fmt.Sprintf("seed %d, step %d of %d: %s\nsteps:\n%s\nreplay: %sCHORAD_SEEDS=%[1]d tests/api/run -run TestUsedClusters ./usedcluster",
 		p.seed, len(done), len(p.steps), problem, strings.Join(done, "\n"), tier)
-	if l.sawChorad {
+	if l.sawChorad && !etcd350Replay.MatchString(problem) {
 		l.t.Error(text)
 	} else {
 		l.t.Log("no verdict, because etcd has failed by itself; ", text)
