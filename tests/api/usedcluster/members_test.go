@@ -149,9 +149,12 @@ func (l *lab) refuseLearner(name string) {
 	via := l.anyVoter()
 	refused(l, via, via.cluster().MemberAdd, &pb.MemberAddRequest{PeerURLs: []string{l.host(name).PeerURL}, IsLearner: true},
 		rpctypes.ErrGRPCTooManyLearners)
+	// An added member's ID depends on its URL and the current second. The next request of this host
+	// must get another ID in every replay.
+	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
 }
 
-// refuseAdd accepts two errors, because an added member's ID depends on its URL and the current second.
+// refuseAdd accepts two errors, because the owner may have been added in the same second.
 func (l *lab) refuseAdd(owner string, learner bool) {
 	via := l.anyVoter()
 	refused(l, via, via.cluster().MemberAdd, &pb.MemberAddRequest{PeerURLs: []string{l.host(owner).PeerURL}, IsLearner: learner},
