@@ -139,7 +139,7 @@ struct apply_result {
     uint64_t cost; /* of the write, if over_quota is set */
     /* A physical compaction: hold the response until `compacted` is called. */
     bool deferred;
-    /* The entry sets the cluster version or a member's attributes. */
+    /* The entry may have set the cluster version or a member's attributes. */
     bool membership;
 };
 

@@ -196,8 +196,8 @@ int cluster_check(const struct cluster *cluster,
 void cluster_apply(struct cluster *cluster,
                    const struct cluster_change *change);
 
-/* Notes a change that cluster_check has refused. If it adds a learner, a later promotion
- * of that learner is accepted. This is not stored: after a restart, pass the changes
+/* Notes a change that cluster_check has refused. If it adds a learner, that learner's
+ * attributes or its promotion add it after all. This is not stored: after a restart, pass the changes
  * again. Those that took effect are ignored. */
 void cluster_note_refusal(struct cluster *cluster,
                           const struct cluster_change *change);

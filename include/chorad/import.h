@@ -48,7 +48,7 @@ int import_run(const struct import_config *config, struct errmsg *msg);
 
 /* Returns whether etcd has run in the directory since the import, so that the store is out
  * of date whatever its index. `wal_dir` may be NULL for the default. If the WAL cannot
- * be read, a changed database is enough. */
+ * be read, a database with another index is enough. */
 bool import_is_superseded(const char *data_dir, const char *wal_dir);
 
 struct cluster;

@@ -98,7 +98,7 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
     if (result.over_quota)
         maintenance_note_over_quota(&node->maintenance, result.cost);
     if (result.membership)
-        members_changed(&node->members);
+        members_apply_attributes(&node->members, entry->index);
     if (rest != NULL)
         *rest = result.rest;
     else

@@ -134,6 +134,9 @@ void members_propose_change(struct members *members, struct node_change *change,
                             enum cluster_change_type type, char *context);
 /* Applies a configuration change entry and completes its pending request. */
 void members_apply(struct members *members, const struct raft_entry *entry);
+/* Follows the applied entry `index`, which has set a member's attributes or the cluster
+ * version. Attributes can add a learner; see cluster_note_refusal. */
+void members_apply_attributes(struct members *members, uint64_t index);
 /* Updates the flags that other threads read, and the metrics, after a
  * membership change. Calls members_removed_self if this member was removed. */
 void members_changed(struct members *members);

@@ -17,7 +17,8 @@
 
 /* etcd writes a .snap file for each snapshot record. It ignores chorad's records before
  * version 3.7, so its database can end before such a record. The WAL is then still the one
- * that chorad has continued, and only the store can start from it. */
+ * that chorad has continued, and only the store can start from it. The same holds for the
+ * record of chorad's restore, which has term 1 and stands for data that is in no entry. */
 static bool can_import_again(const char *data_dir, const struct leftover *db,
                              const struct wal_contents *log)
 {
@@ -25,7 +26,8 @@ static bool can_import_again(const char *data_dir, const struct leftover *db,
         data_path(data_dir, DATA_SNAP).text,
         (struct wal_position){.index = log->snapshot.index,
                               .term = log->snapshot.term});
-    bool can = db->info.index >= log->snapshot.index || file_exists(snap);
+    bool can = file_exists(snap) || (db->info.index >= log->snapshot.index &&
+                                     log->snapshot.term != 1);
 
     free(snap);
     return can;
@@ -55,10 +57,12 @@ bool import_is_superseded(const char *data_dir, const char *wal_dir)
 
     if (leftover_read(data_dir, &db, NULL) < 0 || !leftover_has_changed(&db))
         return false;
-    /* The WAL may be on another disk. Without it, the store cannot be trusted. */
+    /* The WAL may be on another disk. Only etcd raises the index, whereas a
+     * defragmentation changes the file too. */
     if (wal_read(data_wal_path(data_dir, wal_dir).text,
                  &(struct wal_options){.tail_only = true}, &log, NULL) < 0)
         return db.is_readable && !db.is_snapshot &&
+               db.info.index != db.note.index &&
                leftover_was_imported(data_dir, &db);
     is_superseded = etcd_has_returned(data_dir, &db, &log);
     wal_contents_close(&log);

@@ -232,9 +232,9 @@ int member_table_import(struct store *store,
                ? err
                : err_set(msg, err,
                          "%.200s. etcd's files are unchanged. Start etcd "
-                         "again, run `etcdctl member remove` for each member "
-                         "that differs, and add those again that are running. "
-                         "Then write a key, so that etcd saves the change, and "
-                         "switch to chorad",
+                         "again, and restart its other members one at a time. "
+                         "Run `etcdctl member remove` for each member that "
+                         "differs, and add those again that are running. Then "
+                         "write a key, and switch to chorad",
                          msg->text);
 }

@@ -46,9 +46,10 @@ static int resolve_sent_table(struct store *store,
     return err != ERR_INVALID
                ? err
                : err_set(msg, err,
-                         "%.200s. Run `etcdctl member remove` for each member "
-                         "that differs, and add those again that are running; "
-                         "the leader's next snapshot is then accepted",
+                         "%.200s. Restart the etcd members one at a time. Run "
+                         "`etcdctl member remove` for each member that "
+                         "differs, and add those again that are running; the "
+                         "leader's next snapshot is then accepted",
                          msg->text);
 }
 

@@ -271,6 +271,41 @@ void members_apply(struct members *members, const struct raft_entry *entry)
         engine_respond(engine, request, err, &nothing);
 }
 
+/* Adds a learner to Raft that the table has gained without a configuration change. */
+static void add_revised_learner(struct members *members,
+                                const struct cluster_member *member)
+{
+    struct raft_conf_change cc = {
+        .v1 = true,
+        .change_count = 1,
+        .changes = {{RAFT_CONF_ADD_LEARNER, member->id}}};
+    struct raft_conf_state conf;
+
+    if (raft_apply_conf_change(members->engine->raft, &cc, &conf) < 0)
+        return;
+    raft_conf_state_close(&members->engine->conf);
+    members->engine->conf = conf;
+    save_configuration(members);
+    members_know_peer(members, member);
+}
+
+void members_apply_attributes(struct members *members, uint64_t index)
+{
+    const struct raft_conf_state *conf = &members->engine->conf;
+    size_t n;
+    const struct cluster_member *m =
+        cluster_members(members->domain->cluster, &n);
+
+    for (size_t i = 0; i < n; i++) {
+        if (m[i].is_learner && !raft_ids_has(&conf->learners, m[i].id) &&
+            !raft_ids_has(&conf->voters, m[i].id)) {
+            add_revised_learner(members, &m[i]);
+            members->conf_index = index;
+        }
+    }
+    members_changed(members);
+}
+
 void members_changed(struct members *members)
 {
     const struct cluster_member *self =

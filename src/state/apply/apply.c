@@ -201,6 +201,7 @@ static int apply_request(struct apply_context *ctx)
         return ERR_CORRUPT;
     /* v2 requests occur in logs that etcd 3.5 or earlier has written. */
     if (found.number == REQUEST_V2) {
+        ctx->result->membership = true;
         ctx->result->err = err = apply_v2_request(apply, entry);
         return apply_is_fatal(err) ? err : 0;
     }

@@ -166,17 +166,25 @@ static void add_new_member(struct cluster *cluster,
     *member = (struct cluster_member){0};
 }
 
+/* Adds the learner if this member has refused it; see refused.c. */
+static void revise_refusal(struct cluster *cluster, uint64_t id)
+{
+    const struct cluster_member *refused = refused_find(cluster, id);
+    struct cluster_member member;
+
+    if (refused == NULL || members_find(cluster, id) != NULL)
+        return;
+    log_warn(
+        "adding a learner that this member refused and the cluster accepted; "
+        "their limits on learners have differed",
+        LOG_HEX("member-id", id));
+    member = cluster_member_copy(refused);
+    add_new_member(cluster, &member);
+}
+
 static void promote_learner(struct cluster *cluster, uint64_t id)
 {
-    if (members_find(cluster, id) == NULL) {
-        struct cluster_member refused =
-            cluster_member_copy(refused_find(cluster, id));
-
-        log_warn("the cluster has accepted a learner that this member refused",
-                 LOG_HEX("member-id", id),
-                 LOG_STR("remedy", "give all members the same --max-learners"));
-        add_new_member(cluster, &refused);
-    }
+    revise_refusal(cluster, id);
     cluster_mark_voter(cluster, id);
     vacancy_fill(cluster, members_find(cluster, id));
     log_info("promote member", LOG_HEX("promoted-member-id", id));
@@ -222,10 +230,10 @@ void cluster_apply(struct cluster *cluster, const struct cluster_change *change)
 void cluster_set_attributes(struct cluster *cluster, uint64_t id,
                             const char *name, char *const *client_urls)
 {
-    struct cluster_member *listed = members_find(cluster, id);
-    struct cluster_member *member =
-        listed != NULL ? listed : refused_find(cluster, id);
+    struct cluster_member *member;
 
+    revise_refusal(cluster, id);
+    member = members_find(cluster, id);
     /* The member may have been removed after it proposed the request. */
     if (member == NULL) {
         log_warn("skipped attributes update of an unknown member",
@@ -236,8 +244,7 @@ void cluster_set_attributes(struct cluster *cluster, uint64_t id,
     strings_free(member->client_urls);
     member->name = mem_strdup(name);
     member->client_urls = strings_copy(client_urls);
-    if (listed != NULL)
-        member_persist(cluster, member);
+    member_persist(cluster, member);
 }
 
 int cluster_set_v2_attributes(struct cluster *cluster,

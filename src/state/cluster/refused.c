@@ -2,10 +2,10 @@
  *
  * The Raft log does not record whether a change was accepted, and for a learner that
  * depends on more than the log: on --max-learners at that time, and on whether the etcd
- * release still counted an updated learner as one. A wrong refusal is harmless until the
- * learner becomes a voter. But a promotion proves that the cluster has accepted it,
- * because only a member that did so can tell an operator its id. The promotion therefore
- * adds the voter. */
+ * release still counted an updated learner as one. But a learner that publishes its
+ * attributes has started, and one that is promoted has caught up, so the cluster has
+ * accepted it. Either entry therefore adds it after all. A learner that never starts stays
+ * unknown here, which changes no quorum. */
 #include "internal.h"
 
 /* Beyond this, the oldest is forgotten. Clients that retry get a new id each second. */

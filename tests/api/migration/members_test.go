@@ -224,21 +224,53 @@ func TestImportKeepsVoterThatWasASecondLearner(t *testing.T) {
 	requireSameList(t, first, second)
 }
 
+// addAsSecondLearner adds a member while the cluster has another learner, and then removes that one.
+func addAsSecondLearner(t *testing.T, cluster *harness.Cluster, binary string) (*harness.Server, uint64) {
+	t.Helper()
+	first, s := cluster.Members[0], cluster.Join(binary)
+	spare, err := addLearner(t, first, "http://127.0.0.1:1")
+	harness.Must(t, err)
+	id, err := addLearner(t, first, s.PeerURL)
+	harness.Must(t, err)
+	member(first, "remove", spare).Expect(t, 0, "")
+	return s, id
+}
+
 // The new member has the default limit of one learner.
 func TestJoinAfterTwoLearners(t *testing.T) {
 	t.Parallel()
 	etcd := harness.Tool(t, "etcd")
 	cluster := harness.StartCluster(t, oldOptions("--max-learners=2"), etcd)
 	first := cluster.Members[0]
-	spare, err := addLearner(t, first, "http://127.0.0.1:1")
-	harness.Must(t, err)
-	second := cluster.Join(etcd)
-	id, err := addLearner(t, first, second.PeerURL)
-	harness.Must(t, err)
-	member(first, "remove", spare).Expect(t, 0, "")
+	second, id := addAsSecondLearner(t, cluster, etcd)
 	harness.Must(t, second.Launch())
 	promote(t, cluster, second, id)
 	s, id := joinAsLearner(t, cluster, "", "--max-learners=1")
 	promote(t, cluster, s, id)
+	requireSameList(t, s, first)
+}
+
+// The refusal is kept only in memory, so the learner must be stored as soon as it has started.
+func TestRefusedLearnerSurvivesARestart(t *testing.T) {
+	t.Parallel()
+	etcd := harness.Tool(t, "etcd")
+	cluster := harness.NewCluster(t, oldOptions("--max-learners=2"), etcd, "")
+	first, s := cluster.Members[0], cluster.Members[1]
+	s.AddArgs("--max-learners=1", "--snapshot-count=5")
+	harness.Must(t, cluster.Run())
+	second, id := addAsSecondLearner(t, cluster, etcd)
+	// The new member could otherwise take its list from chorad, which lacks it so far.
+	stop(t, s)
+	harness.Must(t, second.Launch())
+	second.AwaitLog(t, "starting local member")
+	s.Restart(t)
+	requireSameList(t, s, first)
+	records := strings.Count(s.Log(), "saved snapshot record")
+	harness.Await(t, "a snapshot record", func() bool {
+		fill(t, first, 0, 5, 1, 10)
+		return strings.Count(s.Log(), "saved snapshot record") > records+1
+	})
+	switchTo(t, s, harness.Chorad(t))
+	promote(t, cluster, second, id)
 	requireSameList(t, s, first)
 }
