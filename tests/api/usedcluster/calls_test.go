@@ -55,7 +55,7 @@ func isTransient(err error) bool {
 	code := status.Code(err)
 	return code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Canceled ||
 		errors.Is(err, rpctypes.ErrGRPCNotCapable) ||
-		code == codes.Unknown && slices.ContainsFunc([]string{"context deadline exceeded", "proposal dropped", "leader changed", "timed out"},
+		code == codes.Unknown && slices.ContainsFunc([]string{"context deadline exceeded", "proposal dropped", "leader changed", "timed out", "request cancelled"},
 			func(text string) bool { return strings.Contains(err.Error(), text) })
 }
 

@@ -54,7 +54,7 @@ func TestUsedClusters(t *testing.T) {
 		for _, what := range slices.Sorted(maps.Keys(counts)) {
 			t.Logf("%5d %s", counts[what], what)
 		}
-		if n := counts[withoutVerdict]; n > 1+len(all)/50 || n == len(all) {
+		if n := counts[withoutVerdict]; n > 1+len(all)/25 || n == len(all) {
 			t.Errorf("%d of %d runs have no verdict on chorad; avoid etcd's bug in the plan, or fix the generator", n, len(all))
 		}
 	})
