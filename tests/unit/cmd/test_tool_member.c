@@ -255,8 +255,12 @@ static void export_has_all_of_it(void **state)
     assert_int_equal(wal_read(wal, NULL, &log, NULL), 0);
     assert_int_equal(log.metadata.node_id, TOOL_MEMBER_ID);
     assert_int_equal(log.metadata.cluster_id, TOOL_CLUSTER_ID);
-    assert_int_equal(log.entry_count, TOOL_ENTRIES);
+    assert_int_equal(log.snapshot.index, TOOL_ENTRIES);
+    assert_true(raft_ids_has(&log.snapshot.conf_state.voters, TOOL_MEMBER_ID));
     assert_int_equal(log.hard_state.commit, TOOL_ENTRIES);
+    wal_contents_close(&log);
+    assert_int_equal(wal_read_whole(wal, NULL, &log, &(size_t){0}, NULL), 0);
+    assert_int_equal(log.entry_count, TOOL_ENTRIES);
     wal_contents_close(&log);
     free(wal);
     (void)snprintf(want, sizeof(want), "%u, 6, -1\n", f->hash.hash);
