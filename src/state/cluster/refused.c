@@ -5,7 +5,8 @@
  * release still counted an updated learner as one. But a learner that publishes its
  * attributes has started, and one that is promoted has caught up, so the cluster has
  * accepted it. Either entry therefore adds it after all. A learner that never starts stays
- * unknown here, which changes no quorum. */
+ * unknown here, which changes no quorum. After a restart, only the refusals since the WAL's
+ * newest snapshot record are known. */
 #include "internal.h"
 
 /* Beyond this, the oldest is forgotten. Clients that retry get a new id each second. */

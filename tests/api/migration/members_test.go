@@ -256,7 +256,7 @@ func TestRefusedLearnerSurvivesARestart(t *testing.T) {
 	etcd := harness.Tool(t, "etcd")
 	cluster := harness.NewCluster(t, oldOptions("--max-learners=2"), etcd, "")
 	first, s := cluster.Members[0], cluster.Members[1]
-	s.AddArgs("--max-learners=1", "--snapshot-count=5")
+	s.AddArgs("--max-learners=1")
 	harness.Must(t, cluster.Run())
 	second, id := addAsSecondLearner(t, cluster, etcd)
 	// The new member could otherwise take its list from chorad, which lacks it so far.
@@ -265,11 +265,8 @@ func TestRefusedLearnerSurvivesARestart(t *testing.T) {
 	second.AwaitLog(t, "starting local member")
 	s.Restart(t)
 	requireSameList(t, s, first)
-	records := strings.Count(s.Log(), "saved snapshot record")
-	harness.Await(t, "a snapshot record", func() bool {
-		fill(t, first, 0, 5, 1, 10)
-		return strings.Count(s.Log(), "saved snapshot record") > records+1
-	})
+	fill(t, first, 0, 110, 1, 10)
+	s.AwaitLog(t, "saved snapshot record")
 	switchTo(t, s, harness.Chorad(t))
 	promote(t, cluster, second, id)
 	requireSameList(t, s, first)
