@@ -225,6 +225,9 @@ bool cluster_follow_version(struct cluster *cluster);
 void cluster_save_conf_state(struct cluster *cluster, const uint64_t *voters,
                              size_t n_voters, const uint64_t *learners,
                              size_t n_learners);
+/* Writes the configuration that follows from the members. etcd reads it if it gets the
+ * database again, in a snapshot or an export. */
+void cluster_save_raft_conf(struct cluster *cluster);
 /* Reads that record into a zeroed `conf`, which stays empty without one. etcd 3.4 does
  * not write it, and a restore by etcd leaves that of the cluster that was backed up. */
 int cluster_load_conf_state(const struct cluster *cluster,

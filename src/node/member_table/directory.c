@@ -197,16 +197,6 @@ static int gather_from_wal(const struct member_table_directory *d, bool is_old,
     return table_replay(evidence, d->log, d->index, msg);
 }
 
-/* etcd reads this record if it gets the database again, in a snapshot or an export. */
-static void save_table_conf(struct cluster *cluster)
-{
-    struct raft_conf_state conf = cluster_raft_conf(cluster);
-
-    cluster_save_conf_state(cluster, conf.voters.ids, conf.voters.count,
-                            conf.learners.ids, conf.learners.count);
-    raft_conf_state_close(&conf);
-}
-
 int member_table_import(struct store *store,
                         const struct member_table_directory *directory,
                         struct errmsg *msg)
@@ -225,7 +215,7 @@ int member_table_import(struct store *store,
     if (err == 0)
         err = table_resolve(cluster, &evidence, msg);
     if (err == 0)
-        save_table_conf(cluster);
+        cluster_save_raft_conf(cluster);
     table_evidence_close(&evidence);
     cluster_close(cluster);
     return err != ERR_INVALID

@@ -51,7 +51,7 @@ static enum peer_versions peer_versions(const struct members *members)
 /* The cluster version stands in for members that have not been in contact. */
 static bool may_have_etcd34(const struct members *members)
 {
-    int64_t minor = minor_of(cluster_version(members->domain->cluster));
+    int64_t minor = cluster_minor_version(members->domain->cluster);
     enum peer_versions peers = peer_versions(members);
 
     return peers == PEERS_OLD ||
@@ -60,8 +60,7 @@ static bool may_have_etcd34(const struct members *members)
 
 bool members_versions_known(const struct members *members)
 {
-    return minor_of(cluster_version(members->domain->cluster)) >=
-               MINOR_CAPABLE ||
+    return cluster_minor_version(members->domain->cluster) >= MINOR_CAPABLE ||
            peer_versions(members) != PEERS_UNKNOWN;
 }
 

@@ -216,18 +216,31 @@ static void change_peers(struct members *members,
         members_forget_peer(members, change->id);
 }
 
+/* Applies a change to Raft, and updates the engine's copy of the configuration. */
+static int change_raft_conf(struct engine *engine,
+                            const struct raft_conf_change *cc)
+{
+    struct raft_conf_state conf = {0};
+    int err = raft_apply_conf_change(engine->raft, cc, &conf);
+
+    if (err < 0)
+        return err;
+    raft_conf_state_close(&engine->conf);
+    engine->conf = conf;
+    return 0;
+}
+
 /* Validates and applies a change. Every member validates the entry itself, so
  * all of them, including etcd members, must reach the same verdict. */
 static int change_configuration(struct members *members,
                                 const struct raft_conf_change *cc)
 {
     struct cluster_change change = cluster_change_of(cc);
-    struct raft_conf_state conf = {0};
     int err = cluster_check(members->domain->cluster, &change,
                             members->config->max_learners);
 
     if (err == 0)
-        err = raft_apply_conf_change(members->engine->raft, cc, &conf);
+        err = change_raft_conf(members->engine, cc);
     if (err < 0) {
         cluster_note_refusal(members->domain->cluster, &change);
         log_error("Validation on configuration change failed",
@@ -236,8 +249,6 @@ static int change_configuration(struct members *members,
         return err;
     }
     /* The membership is updated only after Raft has accepted the change. */
-    raft_conf_state_close(&members->engine->conf);
-    members->engine->conf = conf;
     cluster_apply(members->domain->cluster, &change);
     save_configuration(members);
     change_peers(members, &change);
@@ -279,12 +290,9 @@ static void add_revised_learner(struct members *members,
         .v1 = true,
         .change_count = 1,
         .changes = {{RAFT_CONF_ADD_LEARNER, member->id}}};
-    struct raft_conf_state conf;
 
-    if (raft_apply_conf_change(members->engine->raft, &cc, &conf) < 0)
+    if (change_raft_conf(members->engine, &cc) < 0)
         return;
-    raft_conf_state_close(&members->engine->conf);
-    members->engine->conf = conf;
     save_configuration(members);
     members_know_peer(members, member);
 }

@@ -11,7 +11,6 @@ static int apply_change_without_raft(const struct startup *startup,
                                      const struct raft_entry *entry)
 {
     const struct domain *domain = startup->domain;
-    struct raft_conf_state conf;
     struct raft_conf_change cc;
     struct cluster_change change;
     int err =
@@ -25,10 +24,7 @@ static int apply_change_without_raft(const struct startup *startup,
         cluster_apply(domain->cluster, &change);
     else
         cluster_note_refusal(domain->cluster, &change);
-    conf = cluster_raft_conf(domain->cluster);
-    cluster_save_conf_state(domain->cluster, conf.voters.ids, conf.voters.count,
-                            conf.learners.ids, conf.learners.count);
-    raft_conf_state_close(&conf);
+    cluster_save_raft_conf(domain->cluster);
     store_mark(domain->store, entry->index, entry->term);
     return 0;
 }
@@ -78,11 +74,10 @@ static int apply_whole_log(struct startup *startup,
 static int record_snapshot_at(struct startup *startup, struct wal_position last,
                               struct errmsg *msg)
 {
-    struct raft_conf_state conf;
+    struct raft_conf_state conf = cluster_raft_conf(startup->domain->cluster);
     struct raft_snapshot *snapshot;
     int err;
 
-    conf = cluster_raft_conf(startup->domain->cluster);
     snapshot = raft_snapshot_new(last.index, last.term, &conf, NULL);
     err = wal_append(startup->engine->wal,
                      &(struct wal_batch){.snapshot = snapshot}, msg);

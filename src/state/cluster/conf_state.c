@@ -97,3 +97,12 @@ struct raft_conf_state cluster_raft_conf(const struct cluster *cluster)
                        &conf.learners.ids, &conf.learners.count);
     return conf;
 }
+
+void cluster_save_raft_conf(struct cluster *cluster)
+{
+    struct raft_conf_state conf = cluster_raft_conf(cluster);
+
+    cluster_save_conf_state(cluster, conf.voters.ids, conf.voters.count,
+                            conf.learners.ids, conf.learners.count);
+    raft_conf_state_close(&conf);
+}

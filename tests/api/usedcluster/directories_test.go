@@ -89,7 +89,7 @@ func (l *lab) backUpAndTry(savedNames []string, method backupMethod, triedNames 
 }
 
 // rollBack stops the other members too. A leader would remember the entries that a rolled-back
-// member has acknowledged, and etcd panics when it is told that it has them.
+// member has acknowledged, and etcd panics when a heartbeat commits entries that it lacks.
 func (l *lab) rollBack(signal stopSignal, wholeCluster bool) {
 	all := l.running()
 	l.stop(signal, all...)
