@@ -112,7 +112,9 @@ chorad_module(node_domain node_flow domain
   DIR domain HEADERS node/domain.h chorad/node_config.h)
 chorad_module(node_remote node_domain node_engine peer member_status
   DIR remote HEADERS node/remote.h chorad/node_calls.h)
-chorad_module(node_members node_remote identity json
+chorad_module(node_standing node_remote identity
+  DIR standing HEADERS node/standing.h node/standing/vote_and_serve.h)
+chorad_module(node_members node_standing json
   DIR members HEADERS node/members.h)
 chorad_module(node_rejoin node_members DIR rejoin HEADERS node/rejoin.h)
 chorad_module(node_leases node_members codec DIR leases

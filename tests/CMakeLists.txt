@@ -32,6 +32,7 @@ target_link_libraries(unit_helpers PRIVATE ${CHORAD_MODULES} proto
 set(links_test_node_engine node_engine)
 set(links_test_health_state node_health)
 set(links_test_removal_plan admin)
+set(links_test_standing_decide node_standing)
 foreach(source ${unit_tests})
   get_filename_component(stem ${source} NAME_WE)
   add_executable(${stem} ${source})

@@ -191,7 +191,7 @@ bool node_repairs_damage(const struct node *node)
 
 const char *node_refusal(const struct node *node)
 {
-    return atomic_load_explicit(&node->members.refusal, memory_order_relaxed);
+    return standing_refusal(node->standing);
 }
 
 enum node_stage node_startup_stage(const struct node *node)
@@ -202,12 +202,12 @@ enum node_stage node_startup_stage(const struct node *node)
 
 bool node_has_caught_up(const struct node *node)
 {
-    return atomic_load_explicit(&node->members.caught_up, memory_order_acquire);
+    return standing_has_caught_up(node->standing);
 }
 
 bool node_was_dialed(const struct node *node)
 {
-    return node->members.was_dialed;
+    return standing_was_dialed(node->standing);
 }
 
 bool node_is_learner(const struct node *node)

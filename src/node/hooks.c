@@ -199,11 +199,11 @@ static void hook_tick(void *arg, uint64_t now_ns)
     token_pulls_check(&node->token_pulls, now_ns);
     if (node->engine.halted)
         return;
-    members_check_standing(&node->members,
-                           atomic_load(&node->maintenance.published));
+    standing_check(node->standing, atomic_load(&node->maintenance.published));
+    if (atomic_load(&node->maintenance.published))
+        members_check_advertised(&node->members);
     node_check_listener(node);
     remote_check_forwards(&node->members.remote, now_ns);
-    members_check_identity(&node->members);
     members_check_quorum(&node->members, now_ns);
     rejoin_check(&node->rejoin);
     members_check_versions(&node->members, now_ns);
@@ -268,8 +268,7 @@ static bool hook_is_removed(void *arg, uint64_t id)
 {
     const struct node *node = arg;
 
-    return cluster_is_removed(node->domain.cluster, id) ||
-           members_is_leaving(&node->members, id);
+    return remote_is_removed(&node->members.remote, id);
 }
 
 /* ---- the store and the process ---- */

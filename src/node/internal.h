@@ -7,6 +7,7 @@
  *   engine       drives Raft: requests, read barriers, the WAL, leadership
  *   domain       holds the applied state: store, index, leases, auth
  *   remote       sends requests to the leader and to the other members
+ *   standing     decides whether this member may vote and serve
  *   members      manages the membership, the transport and the cluster version
  *   rejoin       replaces a member that lost its data
  *   leases       renews, queries and expires leases
@@ -15,7 +16,7 @@
  *   maintenance  publishes the member, raises alarms, compacts, compares hashes
  *   repair       finds damage in the store, and repairs it from another member
  *   backup       uploads bases and log segments
- *   startup      decides whether and how the member takes part
+ *   startup      decides whether the member runs, is repaired, rejoins or exits
  *   peer_api     handles messages and requests from other members
  *
  * node.c, api.c and hooks.c open these parts and connect them. */
@@ -42,6 +43,7 @@ struct node {
     bool shuts_down; /* since node_hand_over */
     struct engine engine;
     struct domain domain;
+    struct standing *standing;
     struct members members;
     struct rejoin rejoin;
     struct leases leases;

@@ -18,6 +18,7 @@ static void tie_parts(struct node *node)
                                 .domain = domain,
                                 .remote = {.engine = engine, .domain = domain}};
     list_init(&members->remote.forwards);
+    members->standing = node->standing = standing_new(config, &members->remote);
     node->rejoin.members = members;
     node->leases =
         (struct leases){.engine = engine, .domain = domain, .members = members};
@@ -40,6 +41,7 @@ static void tie_parts(struct node *node)
     node->startup = (struct startup){.config = config,
                                      .engine = engine,
                                      .domain = domain,
+                                     .standing = node->standing,
                                      .members = members,
                                      .rejoin = &node->rejoin,
                                      .snapshotter = &node->snapshotter,
@@ -48,6 +50,7 @@ static void tie_parts(struct node *node)
                                      .scrub = &node->scrub};
     node->peer_api = (struct peer_api){.engine = engine,
                                        .domain = domain,
+                                       .standing = node->standing,
                                        .members = members,
                                        .rejoin = &node->rejoin,
                                        .leases = &node->leases,
@@ -114,6 +117,7 @@ static void free_node(struct node *node)
     maintenance_close(&node->maintenance);
     token_pulls_close(&node->token_pulls);
     token_file_close(&node->token_file);
+    standing_free(node->standing);
     engine_free(&node->engine);
     free(node);
 }

@@ -12,6 +12,7 @@
 struct peer_api {
     struct engine *engine;
     struct domain *domain;
+    struct standing *standing;
     struct members *members;
     struct rejoin *rejoin;
     struct leases *leases;

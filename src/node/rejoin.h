@@ -26,6 +26,7 @@
 
 struct rejoin {
     struct members *members;
+    bool is_damaged; /* see rejoin_note_damage */
 
     /* As the joiner. */
     atomic_bool active;
@@ -99,8 +100,8 @@ void rejoin_check(struct rejoin *rejoin);
 
 /* ---- serve.c, leader.c: the routes ---- */
 
-/* The member has no data, and no entries but those that name the founders. */
-bool rejoin_log_is_new(const struct members *members);
+/* Reports whether this member's store or WAL is damaged. Its offers then show no quorum. */
+void rejoin_note_damage(struct rejoin *rejoin, bool is_damaged);
 /* Returns the body of a request for an offer; the caller frees it. `id` is 0 until Raft
  * is open. `identity` is NULL for a member without data. */
 char *rejoin_offer_request(const struct node_config *config, uint64_t id,

@@ -11,10 +11,22 @@
 struct remote {
     struct engine *engine;
     struct domain *domain;
-    struct peers *peers;      /* the transport; NULL while it is closed */
-    struct raft_ids peer_ids; /* the members that the transport knows */
-    struct list forwards;     /* forward.link, newest first */
+    struct peers *peers;         /* the transport; NULL while it is closed */
+    struct raft_ids peer_ids;    /* the members that the transport knows */
+    struct list forwards;        /* forward.link, newest first */
+    struct raft_ids leaving_ids; /* see remote_is_leaving */
+    uint64_t leaving_index;      /* of the last of those removals */
 };
+
+/* ---- removed.c: former members ---- */
+
+/* At startup: finds the removals that are committed after `applied`. */
+int remote_note_removals(struct remote *remote, const struct wal_contents *log,
+                         uint64_t applied, struct errmsg *msg);
+/* Returns whether one of those removes the member, until all of them are applied. */
+bool remote_is_leaving(const struct remote *remote, uint64_t id);
+/* Returns whether the member was removed, or is leaving. */
+bool remote_is_removed(const struct remote *remote, uint64_t id);
 
 /* ---- forward.c: requests to the leader ---- */
 

@@ -18,6 +18,7 @@ struct startup {
     const struct node_config *config;
     struct engine *engine;
     struct domain *domain;
+    struct standing *standing;
     struct members *members;
     struct rejoin *rejoin;
     struct snapshotter *snapshotter;

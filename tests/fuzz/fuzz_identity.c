@@ -2,19 +2,19 @@
 #include "chorad/identity.h"
 
 #include "chorad/base/check.h"
-#include "node/members/internal.h"
+#include "node/standing/internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct members members;
+    static const struct standing standing;
     struct identity first;
     struct identity second;
     struct buf file = {0};
     uint64_t member;
 
-    (void)members_read_process(&members, 1, 200, bytes_of(data, size));
+    (void)standing_read_process(&standing, 1, 200, bytes_of(data, size));
     (void)identity_parse_file(bytes_of(data, size), &first);
     if (identity_parse(bytes_of(data, size), &first) < 0)
         return 0;

@@ -280,7 +280,7 @@ const char *run_unconverged(void)
         if (!must_converge(m, leader) ||
             (takes_part(m) && node_refusal(m->life->node) == NULL &&
              !damage_is_found(&m->life->node->damage) &&
-             !m->life->node->members.identity.wal_unchecked &&
+             !standing_identity(m->life->node->standing)->wal_unchecked &&
              m->life->node->engine.applied == leader->node->engine.applied))
             continue;
         (void)snprintf(text, sizeof(text), "%u has not caught up", i);

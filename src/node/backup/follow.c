@@ -15,19 +15,6 @@
  * so a follower polls at this interval until the state is ok. */
 #define UNSETTLED_POLL_NS (500 * NS_PER_MS)
 
-/* Takes the history id from the leader's status. A peer stream that is already
- * open does not carry a changed id, and this member needs the id at once if it
- * becomes leader. */
-static void adopt_leader_history(struct uploader *u,
-                                 const struct backup_status *backup)
-{
-    struct identity leader = {.history = backup->history,
-                              .history_term = backup->history_term};
-
-    if (identity_adopt_history(&u->members->identity, &leader))
-        u->members->identity_changed = true;
-}
-
 static void adopt_leader_status(struct uploader *u,
                                 const struct member_status *status)
 {
@@ -43,8 +30,11 @@ static void adopt_leader_status(struct uploader *u,
     u->leader_takes_none = !status->has_backup;
     u->leader_fails = backup->error != NULL;
     u->awaited_since_ns = 0;
-    adopt_leader_history(u, backup);
-    if (is_ok && backup->history == u->members->identity.history &&
+    /* A peer stream that is already open does not carry a changed history id,
+     * and this member needs the id at once if it becomes leader. */
+    standing_note_leader_history(u->members->standing, backup->history,
+                                 backup->history_term);
+    if (is_ok && backup->history == u->identity->history &&
         backup->url != NULL &&
         strcmp(backup->url, objstore_url(u->log.objstore)) == 0)
         uploader_note_backup_exists(u, backup->encrypted);
@@ -97,7 +87,7 @@ static bool is_poll_due(const struct uploader *u, uint64_t now_ns)
 {
     bool idle = u->engine->applied <= u->planner.progress.shipped;
     bool unsettled = !u->planner.progress.restorable ||
-                     u->polled_history != u->members->identity.history;
+                     u->polled_history != u->identity->history;
     uint64_t waited_ns = now_ns - u->polled_ns;
 
     return u->engine->leader != u->polled_leader ||

@@ -127,6 +127,7 @@ struct upload_metrics {
 
 struct uploader {
     struct members *members;
+    const struct identity *identity; /* the standing's */
     struct engine *engine;
     struct upload_settings settings;
     struct upload_metrics metrics;

@@ -19,7 +19,7 @@
 struct planner_view uploader_view(const struct uploader *u, uint64_t now_ns)
 {
     const struct engine *engine = u->engine;
-    uint64_t history = u->members->identity.history;
+    uint64_t history = u->identity->history;
 
     return (struct planner_view){
         .now_ns = now_ns,
@@ -38,8 +38,8 @@ struct backup_settings uploader_settings_to_record(const struct uploader *u)
     struct backup_settings settings = {
         .recorded = true,
         .retention_ms = backup_retention_ms(u->settings.config->retention_ns),
-        .parent = u->members->identity.parent,
-        .parent_index = u->members->identity.parent_index,
+        .parent = u->identity->parent,
+        .parent_index = u->identity->parent_index,
     };
 
     if (u->settings.recipients != NULL)
@@ -116,7 +116,7 @@ static void on_leadership_confirmed(struct node_barrier *barrier)
 static void leave_history(struct uploader *u, uint64_t now_ns)
 {
     struct planner_view view = uploader_view(u, now_ns);
-    uint64_t term = u->members->identity.history_term + 1;
+    uint64_t term = u->identity->history_term + 1;
     uint64_t from = u->log.confirmed_from;
 
     u->log.confirmed_from = 0;
@@ -136,7 +136,8 @@ static void leave_history(struct uploader *u, uint64_t now_ns)
         if (u->log.unchecked[i].last >= from)
             u->withdrawal.objects[u->withdrawal.count++] = u->log.unchecked[i];
     /* Members adopt the history id with the highest term. */
-    members_choose_history(u->members, term > view.term ? term : view.term);
+    standing_choose_history(u->members->standing,
+                            term > view.term ? term : view.term);
 }
 
 /* ---- the log job ---- */
@@ -186,7 +187,7 @@ static void take_log_result(struct uploader *u, uint64_t now_ns)
     }
     planner_log_done(&u->planner, &job->result, now_ns);
     if ((job->result.audit.base_index != 0 || job->is_encrypted) &&
-        job->history == u->members->identity.history)
+        job->history == u->identity->history)
         uploader_note_backup_exists(u, job->is_encrypted);
     if (job->result.joined || (base_failed && u->planner.base_failures == 0))
         u->store_error.text[0] = '\0';
@@ -264,8 +265,8 @@ static void start_log_job(struct uploader *u, const struct planner_view *view)
     job->loss.text[0] = '\0';
     job->wanted = uploader_settings_to_record(u);
     job->is_encrypted = uploader_has_seen_backup(u, job->history) &&
-                        u->members->identity.backup_encrypted;
-    if (u->members->identity.backup_url == u->settings.url_sum)
+                        u->identity->backup_encrypted;
+    if (u->identity->backup_url == u->settings.url_sum)
         objstore_require_directory(job->objstore);
     engine_start_thread(u->engine, &job->thread);
 }

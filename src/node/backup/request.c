@@ -29,7 +29,7 @@ static bool put_leader_response(struct members *members,
 {
     Chorad__BackupResponse response = CHORAD__BACKUP_RESPONSE__INIT;
 
-    response.history = members->identity.history;
+    response.history = standing_identity(members->standing)->history;
     if (members->engine->role != RAFT_LEADER || response.history == 0)
         return false;
     response.time = clock_wall_ns() / NS_PER_MS;
@@ -57,7 +57,8 @@ static bool put_leader_response(struct members *members,
 static bool is_sent_by_member(const struct members *members, struct bytes body)
 {
     uint64_t self = members->domain->member_id;
-    uint64_t directory = identity_directory(&members->identity, self);
+    uint64_t directory =
+        identity_directory(standing_identity(members->standing), self);
     struct identity sender;
 
     return body.len > WANTED_SIZE && directory != 0 &&
@@ -142,7 +143,7 @@ void backup_request_send(struct members *members, struct uploader *uploader,
     be_put_u64(wanted, request->index);
     be_put_u64(wanted + 8, request->replaced_base_ms);
     buf_append(&forward->body, wanted, sizeof(wanted));
-    identity_format(&members->identity, &forward->body);
+    identity_format(standing_identity(members->standing), &forward->body);
     forward->response_max = MEMBER_STATUS_BYTES_MAX;
     forward->arg = request;
     forward->local = end_backup_request_as_leader;

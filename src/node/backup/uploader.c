@@ -89,6 +89,7 @@ int uploader_open(struct uploader **out, struct members *members,
         return 0;
     u = mem_zalloc(sizeof(*u));
     u->members = members;
+    u->identity = standing_identity(members->standing);
     u->engine = members->engine;
     u->metrics = metrics;
     u->settings = (struct upload_settings){.config = config, .bytes = bytes};
@@ -163,7 +164,7 @@ void uploader_check(struct uploader *u, uint64_t now_ns)
 
 bool uploader_has_seen_backup(const struct uploader *u, uint64_t history)
 {
-    const struct identity *identity = &u->members->identity;
+    const struct identity *identity = u->identity;
 
     return identity->backup_url == u->settings.url_sum &&
            identity->backup_history == history;
@@ -171,15 +172,12 @@ bool uploader_has_seen_backup(const struct uploader *u, uint64_t history)
 
 void uploader_note_backup_exists(struct uploader *u, bool encrypted)
 {
-    struct identity *identity = &u->members->identity;
+    const struct identity *identity = u->identity;
 
     if (uploader_has_seen_backup(u, identity->history) &&
         (identity->backup_encrypted || !encrypted))
         return;
-    identity->backup_url = u->settings.url_sum;
-    identity->backup_history = identity->history;
-    identity->backup_encrypted = encrypted;
-    u->members->identity_changed = true;
+    standing_note_backup(u->members->standing, u->settings.url_sum, encrypted);
 }
 
 void uploader_request_base(struct uploader *u, uint64_t index,

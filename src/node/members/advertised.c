@@ -1,7 +1,7 @@
 /* Warns if this member advertises other peer URLs than the registered ones.
  *
  * The result only goes to the server log, the status and a metric, so it may rest on DNS.
- * The rules that fence a copy (own_url.c, processes.c) do not use it. */
+ * The rules that fence a copy (node/standing.h) do not use it. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,6 +1,7 @@
 /* Proposes, validates and applies membership changes. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
@@ -324,10 +325,18 @@ void members_changed(struct members *members)
     /* The applied state has the client URLs that this member published, so the
      * member has caught up at least once. */
     if (self != NULL && self->client_urls[0] != NULL)
-        atomic_store(&members->caught_up, true);
-    if (members->identity.removed ||
+        standing_note_caught_up(members->standing);
+    if (standing_identity(members->standing)->removed ||
         cluster_is_removed(members->domain->cluster,
                            members->domain->member_id))
-        members_removed_self(members, true);
+        standing_note_removed(members->standing, true);
     members_metrics_update(members);
+}
+
+void members_close(struct members *members)
+{
+    CHECK(members->remote.peers == NULL);
+    members_metrics_close(members);
+    raft_ids_close(&members->remote.peer_ids);
+    raft_ids_close(&members->remote.leaving_ids);
 }

@@ -102,10 +102,6 @@ void members_metrics_open(struct members *members)
 {
     struct members_metrics *m = &members->metrics;
 
-    m->identity_conflicts = metric_counter(
-        "chorad_peer_identity_conflicts_total",
-        "The total number of peer requests that came from a different history.",
-        NULL, 0);
     m->late_heartbeats = metric_counter(
         "etcd_server_heartbeat_send_failures_total",
         "The total number of leader heartbeat send failures (likely overloaded "
@@ -127,13 +123,9 @@ void members_metrics_open(struct members *members)
     label_series(members);
 }
 
-void members_close(struct members *members)
+void members_metrics_close(struct members *members)
 {
     metric_forget(members);
     free(members->metrics.shown_version);
     raft_ids_close(&members->metrics.shown_ids);
-    raft_ids_close(&members->remote.peer_ids);
-    members_prune_processes(members);
-    raft_ids_close(&members->leaving_ids);
-    raft_ids_close(&members->deferred_ids);
 }

@@ -44,7 +44,7 @@ void members_send(struct members *members, struct raft_message *messages,
         struct raft_message message = messages[i];
 
         messages[i] = (struct raft_message){0};
-        if (members_may_exchange(members, message.type))
+        if (standing_may_exchange(members->standing, message.type))
             messages[kept++] = message;
         else
             raft_message_close(&message);
@@ -69,7 +69,7 @@ void members_know_peer(struct members *members,
 {
     if (member->id == members->domain->member_id ||
         members->remote.peers == NULL ||
-        members_is_leaving(members, member->id))
+        remote_is_leaving(&members->remote, member->id))
         return;
     raft_ids_add(&members->remote.peer_ids, member->id);
     peers_add(members->remote.peers, member->id,
@@ -108,7 +108,7 @@ void members_connect(struct members *members, struct peers_config *config,
 
     config->loop = members->engine->loop;
     config->member_id = members->domain->member_id;
-    config->process_id = members->process_id = random_u64() | 1;
+    config->process_id = standing_choose_process_id(members->standing);
     config->cluster_id = members->domain->cluster_id;
     config->peer_urls = own->peer_urls;
     config->tls = own->peer_tls;
@@ -120,13 +120,13 @@ void members_connect(struct members *members, struct peers_config *config,
     config->write_timeout_ms = own->peer_write_timeout_ms;
     members->started_ms = clock_wall_ns() / NS_PER_MS;
     members->remote.peers = peers_open(config);
-    members_publish_identity(members);
+    standing_publish_identity(members->standing);
     /* A member without data learns the membership from the log. Until then, it
      * takes its peers from the initial cluster. */
     for (size_t i = 0; i < start->list.n; i++)
         members_know_peer(members, &start->list.members[i]);
     if (start->list.n == 0) {
         members_know_peers(members);
-        members_await_own_url(members);
+        standing_await_own_url(members->standing);
     }
 }

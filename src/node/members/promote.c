@@ -11,7 +11,7 @@
 /* A learner must have this percentage of the leader's log (source: etcd's
  * readyPercentThreshold). */
 #define READY_PERCENT 90
-#define RESPONSE_MAX ((size_t)1 << 20)
+#define PROMOTE_RESPONSE_MAX ((size_t)1 << 20)
 
 static int check_ready(const struct members *members, uint64_t id)
 {
@@ -150,7 +150,7 @@ void members_promote(struct members *members, struct node_change *change)
     snprintf(path, sizeof(path), "/members/promote/%" PRIu64, change->id);
     forward = forward_new(&members->remote, "POST", path);
     forward->authorization = change->authorization;
-    forward->response_max = RESPONSE_MAX;
+    forward->response_max = PROMOTE_RESPONSE_MAX;
     forward->arg = change;
     forward->local = promote_local;
     forward->responded = promotion_responded;

@@ -6,7 +6,7 @@
 
 static const char *role_of(const struct members *members)
 {
-    if (members->awaits_admission)
+    if (standing_facts(members->standing).awaits_admission)
         return "rejoining";
     if (atomic_load(&members->is_learner))
         return "learner";

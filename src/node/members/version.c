@@ -14,7 +14,7 @@
 #include <string.h>
 
 #define EVERY_NS (4 * NS_PER_S)
-#define RESPONSE_MAX ((size_t)64 << 10)
+#define VERSION_RESPONSE_MAX ((size_t)64 << 10)
 
 struct version_poll {
     struct ask_all ask;
@@ -137,7 +137,7 @@ static void start_poll(struct members *members)
     poll->ask = (struct ask_all){
         .method = "GET",
         .path = "/version",
-        .response_max = RESPONSE_MAX,
+        .response_max = VERSION_RESPONSE_MAX,
         .responded = version_responded,
         .ended = conclude_poll,
     };

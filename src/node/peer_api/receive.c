@@ -35,11 +35,13 @@ static const char *on_received(void *arg, const struct raft_message *message)
     struct peer_api *api = arg;
     const char *refusal;
 
-    if (!members_may_exchange(api->members, message->type) ||
+    if (!standing_may_exchange(api->standing, message->type) ||
         must_drop(api, message))
         return NULL;
     refusal = engine_receive(api->engine, message);
-    members_note_message(api->members, message, refusal);
+    standing_note_message(api->standing, message, refusal);
+    if (refusal == NULL)
+        members_note_message(api->members, message);
     return refusal;
 }
 
@@ -107,7 +109,7 @@ static enum peers_verdict on_admit(void *arg, uint64_t id, const char *identity)
 {
     const struct peer_api *api = arg;
 
-    return members_admit_peer(api->members, id, identity);
+    return standing_admit_peer(api->standing, id, identity);
 }
 
 static bool on_asked_if_related(void *arg, const char *identity)
@@ -116,15 +118,14 @@ static bool on_asked_if_related(void *arg, const char *identity)
     struct identity peer;
 
     return identity_parse(bytes_of_string(identity), &peer) == 0 &&
-           identity_proves_removal(&api->members->identity, &peer);
+           identity_proves_removal(standing_identity(api->standing), &peer);
 }
 
 static bool on_asked_if_removed(void *arg, uint64_t id)
 {
     const struct peer_api *api = arg;
 
-    return cluster_is_removed(api->domain->cluster, id) ||
-           members_is_leaving(api->members, id);
+    return remote_is_removed(&api->members->remote, id);
 }
 
 /* A peer reports that this member was removed. The entry with the removal may
@@ -133,21 +134,21 @@ static void on_self_removed(void *arg)
 {
     const struct peer_api *api = arg;
 
-    members_removed_self(api->members, false);
+    standing_note_removed(api->standing, false);
 }
 
 static void on_removal_verified(void *arg)
 {
     const struct peer_api *api = arg;
 
-    members_removed_self(api->members, true);
+    standing_note_removed(api->standing, true);
 }
 
 static void on_dialed(void *arg)
 {
     const struct peer_api *api = arg;
 
-    members_note_dialed(api->members);
+    standing_note_dialed(api->standing);
 }
 
 static enum peers_verdict on_process_claims(void *arg, uint64_t id,
@@ -155,14 +156,14 @@ static enum peers_verdict on_process_claims(void *arg, uint64_t id,
 {
     const struct peer_api *api = arg;
 
-    return members_judge_process(api->members, id, process_id, at_url);
+    return standing_judge_process(api->standing, id, process_id, at_url);
 }
 
 static void on_judged_copy(void *arg, uint64_t by)
 {
     const struct peer_api *api = arg;
 
-    members_note_copy(api->members, by);
+    standing_note_copy(api->standing, by);
 }
 
 static bool on_asked_if_revoked(void *arg, const char *common_name)

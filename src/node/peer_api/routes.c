@@ -99,7 +99,7 @@ static void on_process(void *arg, struct peers_request *request,
 
     if (!route_method(request, query, "GET"))
         return;
-    members_put_process(api->members, &out);
+    standing_put_process(api->standing, &out);
     peers_respond(request, 200, "text/plain", bytes_of(out.data, out.len));
     buf_close(&out);
 }
@@ -108,17 +108,17 @@ static void on_dialed_by_peer(void *arg, struct peers_request *request,
                               const struct peers_query *query)
 {
     const struct peer_api *api = arg;
-    char own[sizeof(MEMBERS_DIALED_PATH) + 16];
+    char own[sizeof(STANDING_DIALED_PATH) + 16];
 
     if (!route_method(request, query, "POST"))
         return;
-    (void)snprintf(own, sizeof(own), MEMBERS_DIALED_PATH "%" PRIx64,
+    (void)snprintf(own, sizeof(own), STANDING_DIALED_PATH "%" PRIx64,
                    api->domain->member_id);
     if (strcmp(query->path, own) != 0) {
         route_error(request, 404, "this is another member");
         return;
     }
-    members_note_dialed(api->members);
+    standing_note_dialed(api->standing);
     peers_respond(request, 204, TEXT, (struct bytes){0});
 }
 
@@ -283,8 +283,8 @@ const struct peers_route peer_api_routes[] = {
     {"/members", on_members},
     {"/version", on_version},
     {MEMBER_STATUS_PATH, on_status},
-    {MEMBERS_PROCESS_PATH, on_process},
-    {MEMBERS_DIALED_PATH, on_dialed_by_peer},
+    {STANDING_PROCESS_PATH, on_process},
+    {STANDING_DIALED_PATH, on_dialed_by_peer},
     {REPAIR_PATH, on_repair},
     {BACKUP_REQUEST_PATH, on_backup},
     {TOKENS_PATH, route_tokens},

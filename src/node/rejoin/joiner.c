@@ -48,7 +48,8 @@ static void know_leader(struct members *members, struct bytes body)
     struct cluster_member leader;
 
     if (rejoin_read_member(body, &leader) == 0 && leader.id != RAFT_NONE &&
-        (members->awaits_admission || !raft_ids_has(peers, leader.id)) &&
+        (standing_facts(members->standing).awaits_admission ||
+         !raft_ids_has(peers, leader.id)) &&
         peers->count < RAFT_CONF_CHANGES_MAX &&
         cluster_member_at(
             &leader, 1, (char *const *)(uintptr_t)members->config->peer_urls) ==
@@ -67,17 +68,16 @@ static bool take_admission(struct rejoin *rejoin, uint64_t from,
     size_t len = end != NULL ? (size_t)(end - body.data) : 0;
     struct cluster_list list;
 
-    if (!members->awaits_admission)
+    if (!standing_facts(members->standing).awaits_admission)
         return true;
     if (end == NULL ||
         cluster_list_read(bytes_of(end, body.len - len), &list) < 0)
         return false;
     know_members(members, &list);
     cluster_list_close(&list);
-    if (!members_record_peer(members, from, bytes_of(body.data, len)) ||
-        members->identity.history == 0)
+    if (!standing_note_admission(members->standing, from,
+                                 bytes_of(body.data, len)))
         return false;
-    members->awaits_admission = false;
     log_info("rejoining as a learner; catching up with the leader",
              LOG_HEX("local-member-id", members->domain->member_id));
     return true;
@@ -97,7 +97,7 @@ static void try_next_peer(struct rejoin *rejoin, unsigned status)
      * been restored under that id since this rejoin began. startup/monitor.c
      * then decides whether to rejoin that cluster. */
     if (rejoin->saw_other_cluster && !rejoin->saw_own_cluster)
-        rejoin->members->refused_as_replaced = true;
+        standing_note_other_cluster(rejoin->members->standing);
     rejoin->misses = 0;
     rejoin->saw_older = false;
     rejoin->saw_own_cluster = false;
@@ -118,7 +118,7 @@ static void on_rejoin_response(struct peers_call *call, int err,
     else if (err == 0 && status == REJOIN_WAIT)
         log_waiting(rejoin, body);
     else if (err == 0 && status == REJOIN_REMOVED)
-        members_removed_self(rejoin->members, true);
+        standing_note_removed(rejoin->members->standing, true);
     else {
         if (err == 0 && status == REJOIN_NOT_LEADER)
             know_leader(rejoin->members, body);
@@ -164,7 +164,7 @@ static void finish_rejoin(struct rejoin *rejoin)
                  LOG_STR("error", msg.text));
     MARK_RARE("rejoin: member is a voter again");
     rejoin->active = false;
-    members->awaits_admission = false;
+    standing_note_rejoin(members->standing, false);
     metric_inc(rejoin->completed);
     log_info("rejoined the cluster",
              LOG_HEX("local-member-id", members->domain->member_id));
@@ -178,7 +178,8 @@ static bool has_forgotten_rejoin(const struct rejoin *rejoin,
     const struct members *members = rejoin->members;
 
     return self != NULL && self->is_learner && !rejoin->accepted &&
-           members->config->auto_rejoin && atomic_load(&members->caught_up) &&
+           members->config->auto_rejoin &&
+           standing_has_caught_up(members->standing) &&
            cluster_rejoin_step(members->domain->cluster, self, 0).step ==
                CLUSTER_REJOIN_PROMOTE;
 }
@@ -189,7 +190,7 @@ void rejoin_check(struct rejoin *rejoin)
     const struct cluster_member *self;
 
     if (members->remote.peers == NULL || engine_ends(members->engine) ||
-        members->removal != MEMBERS_NOT_REMOVED)
+        standing_facts(members->standing).is_removed)
         return;
     self = cluster_find(members->domain->cluster, members->domain->member_id);
     if (!rejoin->active && !has_forgotten_rejoin(rejoin, self))
@@ -243,7 +244,7 @@ void rejoin_open(struct rejoin *rejoin)
     rejoin->path = rejoin_path(rejoin, REJOIN_REQUEST);
     if (!rejoin->active)
         return;
-    members->awaits_admission = members->identity.history == 0;
+    standing_note_rejoin(members->standing, true);
     know_members(members, &rejoin->others);
     log_warn("rejoining the cluster under a new member id (--auto-rejoin)",
              LOG_HEX("local-member-id", self.id));

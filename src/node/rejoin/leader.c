@@ -69,7 +69,7 @@ static void admit_joiner(struct rejoin_job *job, unsigned status)
     char *list = cluster_list_json(m, n);
     struct buf body = {0};
 
-    identity_format(&members->identity, &body);
+    identity_format(standing_identity(members->standing), &body);
     buf_printf(&body, "\n%s", list);
     buf_append(&body, "", 1);
     end_job(job, status, (const char *)body.data);

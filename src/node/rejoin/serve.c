@@ -31,13 +31,9 @@ int rejoin_read_member(struct bytes json, struct cluster_member *member)
                : ERR_INVALID;
 }
 
-bool rejoin_log_is_new(const struct members *members)
+void rejoin_note_damage(struct rejoin *rejoin, bool is_damaged)
 {
-    const struct engine *engine = members->engine;
-
-    return members->identity.origin <= 1 && engine->applied_term <= 1 &&
-           raft_last_index(engine->raft) == engine->applied &&
-           mvcc_revision(members->domain->mvcc) == 1;
+    rejoin->is_damaged = is_damaged;
 }
 
 char *rejoin_offer_request(const struct node_config *config, uint64_t id,
@@ -83,7 +79,7 @@ static struct identity caller_identity(struct bytes request)
 static bool has_other_history(const struct members *members, char *const *urls,
                               struct identity caller)
 {
-    const struct identity *own = &members->identity;
+    const struct identity *own = standing_identity(members->standing);
     const struct cluster_member *listed =
         cluster_find_at(members->domain->cluster, urls);
     uint64_t differing;
@@ -101,10 +97,11 @@ static bool has_other_history(const struct members *members, char *const *urls,
             caller.history != own->history);
 }
 
-static unsigned offer_status(const struct members *members,
+static unsigned offer_status(const struct rejoin *rejoin,
                              const struct cluster_member *joiner,
                              const struct identity *caller)
 {
+    const struct members *members = rejoin->members;
     const struct cluster *cluster = members->domain->cluster;
     enum cluster_seat seat = cluster_seat_at(
         cluster, joiner->peer_urls,
@@ -114,9 +111,10 @@ static unsigned offer_status(const struct members *members,
         return CLUSTER_OFFER_NONE;
     /* Lost entries, or another recorded directory, show that the member has run. */
     if (seat == CLUSTER_SEAT_UNUSED && !caller->wal_lost &&
-        !identity_differs_for(&members->identity, caller, joiner->id))
+        !identity_differs_for(standing_identity(members->standing), caller,
+                              joiner->id))
         return CLUSTER_OFFER_UNUSED;
-    return members->engine->leader != RAFT_NONE && !members->damaged
+    return members->engine->leader != RAFT_NONE && !rejoin->is_damaged
                ? CLUSTER_OFFER_READY
                : CLUSTER_OFFER_NO_LEADER;
 }
@@ -125,6 +123,7 @@ static void serve_offer(const struct rejoin *rejoin,
                         struct peers_request *request, struct bytes body)
 {
     const struct members *members = rejoin->members;
+    struct standing_facts own = standing_facts(members->standing);
     size_t n;
     const struct cluster_member *m =
         cluster_members(members->domain->cluster, &n);
@@ -135,15 +134,14 @@ static void serve_offer(const struct rejoin *rejoin,
 
     if (err < 0) {
         rejoin_respond(request, 400, "the request has no peer URLs");
-    } else if (members->removal != MEMBERS_NOT_REMOVED ||
-               members->lost_entries ||
-               (members->damaged && !members->config->auto_rejoin)) {
+    } else if (own.is_removed || own.lost_entries ||
+               (rejoin->is_damaged && !members->config->auto_rejoin)) {
         rejoin_respond(request, CLUSTER_OFFER_UNKNOWN,
                        "this member is damaged or was removed");
     } else if (!members->config->auto_rejoin) {
         rejoin_respond(request, CLUSTER_OFFER_DISABLED,
                        "--auto-rejoin is not set");
-    } else if (rejoin_log_is_new(members) || rejoin->active) {
+    } else if (standing_log_is_unused(members->standing) || rejoin->active) {
         rejoin_respond(request, CLUSTER_OFFER_UNKNOWN,
                        "this member has not joined a cluster yet");
     } else if (has_other_history(members, joiner.peer_urls, caller)) {
@@ -152,7 +150,7 @@ static void serve_offer(const struct rejoin *rejoin,
     } else {
         char *list = cluster_list_json(m, n);
 
-        peers_respond(request, offer_status(members, &joiner, &caller),
+        peers_respond(request, offer_status(rejoin, &joiner, &caller),
                       "application/json", bytes_of_string(list));
         free(list);
     }

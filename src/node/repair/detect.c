@@ -148,7 +148,7 @@ static void probe_sources(struct damage *damage)
         .member_id = damage->domain->member_id,
         .wal_start = damage->snapshotter->index,
         .free_bytes = repair_free_bytes(damage->config),
-        .identity = damage->members->identity,
+        .identity = *standing_identity(damage->members->standing),
     };
 
     repair_request_put(&request, &damage->request);

@@ -82,8 +82,8 @@ static int check_wal_reaches_store(const struct repair_target *target,
      * is unchecked. This must be durable before the store is replaced. */
     if (err == ERR_CORRUPT || (err == 0 && applied.index == 0)) {
         MARK_RARE("repair: the WAL cannot be checked");
-        return members_mark_wal_unchecked(wal_dir, target->log.metadata.node_id,
-                                          msg);
+        return standing_mark_wal_unchecked(wal_dir,
+                                           target->log.metadata.node_id, msg);
     }
     if (err < 0 || applied.index <= target->log.snapshot.index)
         return err;

@@ -18,7 +18,7 @@ static bool is_suspected(const struct domain *domain)
 static bool is_from_member(const struct damage *damage,
                            const struct repair_request *request)
 {
-    const struct identity *own = &damage->members->identity;
+    const struct identity *own = standing_identity(damage->members->standing);
     uint64_t self = damage->domain->member_id;
     uint64_t id = request->member_id;
     uint64_t differing;

@@ -53,7 +53,8 @@ static void list_sources(const struct damage *damage, struct sources_save *save)
 
     for (size_t i = 0; i < n; i++)
         if (members[i].id != damage->domain->member_id &&
-            identity_directory(&damage->members->identity, members[i].id) != 0)
+            identity_directory(standing_identity(damage->members->standing),
+                               members[i].id) != 0)
             sources[save->n++] = members[i];
     save->json = cluster_list_json(sources, save->n);
     free(sources);
@@ -61,7 +62,8 @@ static void list_sources(const struct damage *damage, struct sources_save *save)
 
 void damage_save_sources(struct damage *damage)
 {
-    const struct identity *identity = &damage->members->identity;
+    const struct identity *identity =
+        standing_identity(damage->members->standing);
     uint64_t key = damage->members->conf_index << 16;
     struct sources_save *save;
 

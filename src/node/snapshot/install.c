@@ -353,7 +353,7 @@ static void take_over_image(struct snapshotter *snapshotter, struct install *in)
     members_know_peers(members);
     members_changed(members);
     if (cluster_is_removed(domain->cluster, domain->member_id))
-        members_removed_self(members, true);
+        standing_note_removed(members->standing, true);
     feed_jump(domain->feed, mvcc_revision(domain->mvcc));
 }
 

@@ -189,27 +189,7 @@ static int remove_others(struct startup *startup, struct wal_contents *log,
 int startup_force_alone(struct startup *startup, struct wal_contents *log,
                         uint64_t applied, struct errmsg *msg)
 {
-    int err;
+    int err = standing_begin_forcing(startup->standing, msg);
 
-    startup->members->identity.wal_lost = true;
-    err = members_save_identity(startup->members, msg);
     return err < 0 ? err : remove_others(startup, log, applied, msg);
-}
-
-int startup_end_forcing(struct startup *startup, const struct wal_contents *log,
-                        enum startup_action action, struct errmsg *msg)
-{
-    struct identity *identity = &startup->members->identity;
-
-    identity->wal_lost = false;
-    identity->wal_unchecked = false;
-    identity->maybe_copy = false;
-    identity->removed = false;
-    identity->first = false;
-    identity->forced_history = action == ACTION_FORCE;
-    identity->forced = startup->config->force_new_cluster;
-    identity->was_alone = identity->forced;
-    identity_stop_waiting(identity);
-    return members_begin_history(startup->members, log->hard_state.term + 1,
-                                 msg);
 }

@@ -72,7 +72,7 @@ static int forget_lost_store(struct boot *boot, const char *kv_dir,
                        : errno == ENOENT;
 
     boot->new_store = is_lost || boot->store_copy.n == 0;
-    return is_lost ? members_drop_identity(kv_dir, msg) : 0;
+    return is_lost ? standing_drop_identity(kv_dir, msg) : 0;
 }
 
 /* Opens the store. Before that, it imports a database that etcd has left, or
@@ -171,14 +171,6 @@ bool boot_has_data(const struct boot *boot)
            !startup_is(&boot->facts, WAL_UNUSED);
 }
 
-/* The entries that name the founders have term 1. A leader's term is at least
- * 2. */
-static bool names_only_founders(const struct wal_contents *log)
-{
-    return log->snapshot.index == 0 && log->entry_count > 0 &&
-           log->entries[log->entry_count - 1].term <= 1;
-}
-
 static enum startup_fact classify_log(const struct boot *boot)
 {
     bool rejoins = boot->startup->rejoin->active;
@@ -187,7 +179,8 @@ static enum startup_fact classify_log(const struct boot *boot)
         return WAL_SOUND;
     if (boot_log_is_empty(boot))
         return rejoins ? WAL_UNUSED : WAL_NONE;
-    return names_only_founders(&boot->log) ? WAL_UNUSED : WAL_SOUND;
+    return standing_wal_names_only_founders(&boot->log) ? WAL_UNUSED
+                                                        : WAL_SOUND;
 }
 
 static void note_wal_behind(struct boot *boot)
@@ -215,7 +208,7 @@ static int inspect_identity(struct boot *boot, struct errmsg *msg)
      * copy of the identity, provided that it has a history id. */
     if (boot->store_copy.history == 0 ||
         ((identity.history != 0 || identity.n >= 2) &&
-         !names_only_founders(&boot->log)))
+         !standing_wal_names_only_founders(&boot->log)))
         boot->identity = identity;
     if (boot->store_copy.n > 0 &&
         !identity_is_related(&identity, &boot->store_copy)) {

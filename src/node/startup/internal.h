@@ -174,11 +174,8 @@ int startup_bump_revision(struct startup *startup,
 
 /* Marks the WAL as lost, and appends the removal of all other members to it and to `log`.
  * If a crash follows and the instruction is then withdrawn, the mark keeps the member from
- * running with those removals. Raft must not be open yet. */
+ * running with those removals. standing_end_forcing removes it. Raft must not be open yet. */
 int startup_force_alone(struct startup *startup, struct wal_contents *log,
                         uint64_t applied, struct errmsg *msg);
-/* Removes that mark, and begins a new history. `action` is ACTION_FORCE or ACTION_RECOVER. */
-int startup_end_forcing(struct startup *startup, const struct wal_contents *log,
-                        enum startup_action action, struct errmsg *msg);
 
 #endif

@@ -53,44 +53,29 @@ void startup_log_wait(uint64_t *logged_ns, const struct startup_row *row,
 
 /* ---- local facts ---- */
 
-static bool has_no_data(const struct members *members)
-{
-    return members->identity.history == 0 && rejoin_log_is_new(members);
-}
-
 static enum startup_fact running_wal(const struct startup *startup)
 {
-    const struct members *members = startup->members;
+    struct standing_facts facts = standing_facts(startup->standing);
 
-    if (members->lost_entries)
+    if (facts.lost_entries)
         return WAL_BEHIND;
     /* Damage to an unused WAL must not delay the rejoin that discards it. */
-    if ((!startup->rejoin->active || members->refused_as_replaced) &&
-        has_no_data(members))
+    if ((!startup->rejoin->active || facts.refused_as_replaced) &&
+        standing_has_no_data(startup->standing))
         return WAL_UNUSED;
     return atomic_load(&startup->scrub->wal_damaged) ? WAL_DAMAGED : WAL_SOUND;
 }
 
-/* A conflict between two histories is left to the operator. A member therefore
- * counts as replaced only if it has no history of its own, or if it started
- * empty and founded one alone. A member whose log is empty or holds only the
- * founding entries has none, even if it has adopted a history id from a peer. */
-static enum startup_fact running_id(const struct members *members)
+static enum startup_fact running_id(const struct startup *startup)
 {
-    const struct identity *identity = &members->identity;
-    bool has_none = raft_last_index(members->engine->raft) == 0 ||
-                    rejoin_log_is_new(members) ||
-                    (identity->history == 0 && identity->origin == 0);
-    bool founded_alone =
-        members->founded_beside && engine_is_sole_voter(members->engine);
+    static const enum startup_fact facts[] = {
+        [STANDING_ID_VALID] = ID_VALID,
+        [STANDING_ID_REPLACED] = ID_REPLACED,
+        [STANDING_ID_REMOVED] = ID_REMOVED,
+        [STANDING_ID_DIVERGED] = ID_DIVERGED,
+    };
 
-    if (members->removal != MEMBERS_NOT_REMOVED)
-        return ID_REMOVED;
-    if (members->diverged)
-        return ID_DIVERGED;
-    return members->refused_as_replaced && (has_none || founded_alone)
-               ? ID_REPLACED
-               : ID_VALID;
+    return facts[standing_verdict(startup->standing).id];
 }
 
 static void gather_store(struct monitor *monitor, struct startup_facts *facts)
@@ -118,34 +103,13 @@ static struct startup_facts gather_running(struct monitor *monitor)
 
     startup_set(&facts, PHASE_RUNNING);
     startup_set(&facts, running_wal(startup));
-    startup_set(&facts, running_id(startup->members));
+    startup_set(&facts, running_id(startup));
     gather_store(monitor, &facts);
     if (startup->config->auto_rejoin)
         startup_set(&facts, AUTO_ON);
     if (engine_is_sole_voter(startup->members->engine))
         startup_set(&facts, SIZE_ONE);
     return facts;
-}
-
-/* Records lost entries and a removal in the identity, because the next startup
- * could not detect them. A loss is recorded even while a heartbeat can still
- * refute it (`loss_claim`, members/standing.c). Returns false until the
- * identity is on disk. */
-static bool record_standing(struct members *members)
-{
-    struct identity *identity = &members->identity;
-    bool lost = members->lost_entries || (members->loss_claim.term != 0 &&
-                                          members->loss_claim.ticks > 0);
-    bool removed =
-        members->removal == MEMBERS_REMOVAL_VERIFIED && identity->history != 0;
-
-    members->identity_changed |=
-        identity->wal_lost != lost || identity->removed != removed;
-    identity->wal_lost = lost;
-    identity->removed = removed;
-    members_save_identity_later(members);
-    return members->saved_identity.wal_lost == lost &&
-           members->saved_identity.removed == removed;
 }
 
 /* ---- the peers ---- */
@@ -158,7 +122,7 @@ static enum startup_fact classify_offer(const struct monitor *monitor,
     const struct report_self self = {
         .id = members->domain->member_id,
         .urls = members->config->peer_urls,
-        .is_removed = members->removal != MEMBERS_NOT_REMOVED,
+        .is_removed = standing_facts(members->standing).is_removed,
         .has_valid_id = startup_is(&monitor->asked_with, ID_VALID),
         .has_unused_wal = startup_is(&monitor->asked_with, WAL_UNUSED),
     };
@@ -227,7 +191,9 @@ static void ask_for_offers(struct monitor *monitor,
     monitor->asked_with = *facts;
     monitor->request =
         rejoin_offer_request(members->config, members->domain->member_id,
-                             has_no_data(members) ? NULL : &members->identity);
+                             standing_has_no_data(members->standing)
+                                 ? NULL
+                                 : standing_identity(members->standing));
     monitor->ask = (struct ask_all){.ids = &members->remote.peer_ids,
                                     .method = "GET",
                                     .path = CLUSTER_OFFER_PATH,
@@ -336,16 +302,16 @@ static void act_on_decision(struct monitor *monitor,
         startup_log_wait(&monitor->wait_log_ns, row, "");
         break;
     case ACTION_RUN:
-        members_refuse_clients(startup->members, NULL);
+        standing_note_data_refusal(startup->standing, NULL);
         break;
     case ACTION_REFUSE_CLIENTS:
-        members_refuse_clients(startup->members, row->reason);
+        standing_note_data_refusal(startup->standing, row->reason);
         /* Give up any leadership, because a leader has to send snapshots from
          * its store, which may be damaged. */
         give_up_leadership(monitor);
         break;
     case ACTION_ALARM:
-        members_refuse_clients(startup->members, NULL);
+        standing_note_data_refusal(startup->standing, NULL);
         if (atomic_exchange(&startup->damage->unalarmed, false))
             maintenance_raise_alarm(startup->maintenance, ALARM_CORRUPT);
         break;
@@ -356,7 +322,7 @@ static void act_on_decision(struct monitor *monitor,
         request_rejoin(monitor, row);
         break;
     case ACTION_LEAVE:
-        members_check_removed(startup->members, now_ns);
+        standing_stop_when_due(startup->standing, now_ns);
         break;
     default:
         CHECK(row->action == ACTION_EXIT);
@@ -377,11 +343,11 @@ void startup_check(struct startup *startup, uint64_t now_ns)
     if (monitor->ending || engine_ends(startup->engine))
         return;
     facts = gather_running(monitor);
-    /* Set `damaged` before asking the peers. Of two damaged members, at least
+    /* Report damage before asking the peers. Of two damaged members, at least
      * one then sees that the other does not count towards a quorum. */
-    startup->members->damaged =
-        !startup_is(&facts, STORE_SOUND) || startup_is(&facts, WAL_DAMAGED);
-    if (!record_standing(startup->members))
+    rejoin_note_damage(startup->rejoin, !startup_is(&facts, STORE_SOUND) ||
+                                            startup_is(&facts, WAL_DAMAGED));
+    if (!standing_record_findings(startup->standing))
         return;
     if (now_ns < monitor->report_ends_ns &&
         memcmp(&facts, &monitor->asked_with, sizeof(facts)) == 0)

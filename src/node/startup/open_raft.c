@@ -44,7 +44,7 @@ static int create_wal(struct boot *boot, struct errmsg *msg)
     }
     *ids = (struct wal_metadata){boot->start->self, boot->start->cluster_id};
     if (err == 0)
-        err = members_drop_identity(startup->wal_dir, msg);
+        err = standing_drop_identity(startup->wal_dir, msg);
     return err < 0 ? err
                    : wal_create(&startup->engine->wal, startup->wal_dir,
                                 &options, ids, msg);
@@ -85,30 +85,6 @@ static int check_member_table(const struct boot *boot, struct errmsg *msg)
                          msg->text);
 }
 
-/* Records whether --force-new-cluster is set but ignored by this startup. This
- * happens before Raft opens, so that a flag that stays in the settings never
- * takes effect later.
- *
- * The operator may have meant to force a copy of the directory, so the process must
- * show that it is the registered member (members/own_url.c). A member that was
- * alone is exempt, because a forced clone keeps its original's registered URL. */
-static int note_spent_force(struct boot *boot, enum startup_action action,
-                            struct errmsg *msg)
-{
-    struct members *members = boot->startup->members;
-    struct identity *identity = &members->identity;
-    bool spent =
-        boot->startup->config->force_new_cluster && action != ACTION_FORCE;
-    bool maybe_copy = spent && action == ACTION_RUN && !identity->was_alone;
-
-    if (identity->forced == spent && !maybe_copy)
-        return 0;
-    identity->forced = spent;
-    identity->was_alone &= spent;
-    identity->maybe_copy |= maybe_copy;
-    return members_save_identity(members, msg);
-}
-
 static int load_member(struct boot *boot, enum startup_action action,
                        struct errmsg *msg)
 {
@@ -125,12 +101,17 @@ static int load_member(struct boot *boot, enum startup_action action,
     /* A lost store is rebuilt from the WAL, so no store shows whether the WAL
      * has lost its tail. */
     if (err == 0 && boot->new_store && startup_is(&boot->facts, WAL_SOUND))
-        err = members_mark_wal_unchecked(startup->wal_dir, id, msg);
+        err = standing_mark_wal_unchecked(startup->wal_dir, id, msg);
     if (err == 0)
         err =
-            members_load_identity(startup->members, startup->wal_dir,
-                                  boot->start, boot->log.hard_state.term, msg);
-    return err < 0 ? err : note_spent_force(boot, action, msg);
+            standing_load_identity(startup->standing, startup->wal_dir,
+                                   boot->start, boot->log.hard_state.term, msg);
+    if (err < 0)
+        return err;
+    return standing_note_force_flag(startup->standing,
+                                    startup->config->force_new_cluster &&
+                                        action != ACTION_FORCE,
+                                    action == ACTION_RUN, msg);
 }
 
 /* The first entries name the founders, and are the same in all their logs. */
@@ -162,7 +143,8 @@ static int bootstrap_log(struct raft *raft, const struct cluster_list *list,
 static void log_member_start(const struct boot *boot)
 {
     const struct domain *domain = boot->startup->domain;
-    const struct identity *identity = &boot->startup->members->identity;
+    const struct identity *identity =
+        standing_identity(boot->startup->standing);
 
     log_info(
         boot->start->self == 0 ? "restarting local member"
@@ -203,18 +185,6 @@ static int run_initial_check(struct startup *startup, struct errmsg *msg)
     return maintenance_check_initially(startup->maintenance, &own, msg);
 }
 
-static void note_parent(struct identity *identity,
-                        const struct wal_contents *log)
-{
-    /* The parent is the history that the new one replaces. A restored member
-     * that has not run yet has no history id, and keeps the parent that the
-     * restore recorded. */
-    if (identity->history == 0)
-        return;
-    identity->parent = identity->history;
-    identity->parent_index = wal_contents_last(log);
-}
-
 int boot_open_raft(struct boot *boot, enum startup_action action,
                    struct errmsg *msg)
 {
@@ -231,18 +201,20 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
      * replaces no history, so it records no parent. */
     if (err == 0 && (action == ACTION_FORCE || action == ACTION_RECOVER) &&
         !boot->report.quorum)
-        note_parent(&startup->members->identity, &boot->log);
+        standing_note_history_ends(startup->standing,
+                                   wal_contents_last(&boot->log));
     /* This appends the removals of the other members to the log. Raft later
      * sees them as ordinary committed entries. */
     if (err == 0 && action == ACTION_FORCE)
         err = startup_force_alone(startup, &boot->log, boot->applied, msg);
     if (err == 0 && action == ACTION_FORCE)
-        err = startup_end_forcing(startup, &boot->log, action, msg);
+        err = standing_end_forcing(startup->standing, true,
+                                   boot->log.hard_state.term + 1, msg);
     if (err == 0 && action == ACTION_RECOVER)
         err = startup_recover(startup, &boot->log, boot->applied, msg);
     if (err == 0)
-        err = members_note_removals(startup->members, &boot->log, boot->applied,
-                                    msg);
+        err = remote_note_removals(&startup->members->remote, &boot->log,
+                                   boot->applied, msg);
     if (err < 0)
         return err;
     startup->snapshotter->index = boot->log.snapshot.index;

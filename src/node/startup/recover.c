@@ -118,8 +118,8 @@ int boot_refuse_recovery(const struct boot *boot, const char *reason,
     int err = 0;
 
     if (has_begun)
-        err = members_mark_wal_lost(startup->wal_dir,
-                                    boot->log.metadata.node_id, msg);
+        err = standing_mark_wal_lost(startup->wal_dir,
+                                     boot->log.metadata.node_id, msg);
     free(plan);
     return err < 0 ? err
                    : err_set(msg, ERR_INVALID,
@@ -150,7 +150,8 @@ int startup_recover(struct startup *startup, struct wal_contents *log,
     if (err == 0 && new_revision != 0)
         err = startup_bump_revision(startup, log, applied, new_revision, msg);
     if (err == 0)
-        err = startup_end_forcing(startup, log, ACTION_RECOVER, msg);
+        err = standing_end_forcing(startup->standing, false,
+                                   log->hard_state.term + 1, msg);
     if (err == 0)
         err = file_rename_durably(
             path.text,

@@ -61,8 +61,8 @@ static int wait_for_peers(struct boot *boot, const struct startup_row *row,
     return restart_if_disk_changed(boot, msg);
 }
 
-/* note_spent_force records later in the identity that further startups must ignore
- * the flag too. */
+/* standing_note_force_flag records later that further startups must ignore the
+ * flag too. */
 static void ignore_force(struct boot *boot, const struct startup_row *row)
 {
     MARK_RARE("startup: --force-new-cluster is ignored");

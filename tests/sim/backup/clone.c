@@ -64,7 +64,7 @@ static bool run_clone(const struct life *leader)
     uint64_t applied = node->engine.applied;
     struct backup_envelope segment = {
         .object = {.kind = BACKUP_SEGMENT,
-                   .history = node->members.identity.history,
+                   .history = standing_identity(node->standing)->history,
                    .first = applied + 1,
                    .last = applied + sim_between(1, 2),
                    .revision = (uint64_t)mvcc_revision(node->domain.mvcc),
@@ -126,7 +126,7 @@ void clone_run(void)
 
     if (leader == NULL)
         return;
-    history = leader->node->members.identity.history;
+    history = standing_identity(leader->node->standing)->history;
     if (!run_clone(leader))
         return;
     sim_at(0, leader, write_entry, leader);

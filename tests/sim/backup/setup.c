@@ -163,7 +163,7 @@ static void verify_backup(void)
     run_await(backup_unsettled);
     auditing = false;
     share_lose_power();
-    history = member_leader()->node->members.identity.history;
+    history = standing_identity(member_leader()->node->standing)->history;
     CHECK(run_task(auditor, run_final_drill, &history));
     claims_judge();
     judge_restores();
@@ -216,7 +216,7 @@ void backup_verify_new_history(uint64_t old_history)
     uint64_t history;
 
     run_await(backup_unsettled);
-    history = member_leader()->node->members.identity.history;
+    history = standing_identity(member_leader()->node->standing)->history;
     SIM_RULE(history != old_history,
              "a restored cluster continues the old history");
     CHECK(run_task(auditor, run_restore_end, &history));

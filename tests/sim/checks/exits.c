@@ -5,6 +5,7 @@
 #include "backup/backup.h"
 #include "faults/resize.h"
 #include "node/internal.h"
+#include "node/standing/internal.h"
 #include "node/startup/internal.h"
 #include "rules.h"
 
@@ -31,15 +32,15 @@ void exits_note_decision(const struct startup_facts *facts,
                                                 row->action == ACTION_JOIN);
 }
 
-SIM_WRAP(bool, members_choose_first_history, struct members *members)
+SIM_WRAP(bool, standing_choose_first_history, struct standing *standing)
 {
     static uint64_t first;
 
-    if (!__real_members_choose_first_history(members))
+    if (!__real_standing_choose_first_history(standing))
         return false;
     if (first == 0)
-        first = members->identity.history;
-    first_histories_differ |= first != members->identity.history;
+        first = standing->identity.history;
+    first_histories_differ |= first != standing->identity.history;
     return true;
 }
 

@@ -42,7 +42,7 @@ static void on_written(struct node_request *request)
     response = etcdserverpb__put_response__unpack(NULL, request->body.len,
                                                   request->body.data);
     w->revision = response->header->revision;
-    w->history = w->life->node->members.identity.history;
+    w->history = standing_identity(w->life->node->standing)->history;
     acknowledged++;
     etcdserverpb__put_response__free_unpacked(response, NULL);
 }
@@ -125,7 +125,7 @@ static void read_keys(void *arg)
 
 int64_t ledger_verify(struct life *life, uint64_t old_history, int64_t kept)
 {
-    uint64_t history = life->node->members.identity.history;
+    uint64_t history = standing_identity(life->node->standing)->history;
     int64_t lost = 0;
 
     for (unsigned i = 0; i < write_count; i++)

@@ -76,7 +76,7 @@ static struct directory *find_directory(uint64_t id)
 
 uint64_t promises_directory(const struct life *life)
 {
-    return identity_directory(&life->node->members.identity,
+    return identity_directory(standing_identity(life->node->standing),
                               life->node->domain.member_id);
 }
 

@@ -546,7 +546,8 @@ void rules_step(struct life *life)
     }
     raft_status(life->node->engine.raft, &st);
     if (may_found_alone(life->slot) &&
-        members_await_founders(&life->node->members) &&
+        (standing_facts(life->node->standing).awaits_founders ||
+         standing_facts(life->node->standing).awaits_admission) &&
         life->node->domain.cluster_id != member_first_cluster_id())
         return;
     if (st.role == RAFT_LEADER)

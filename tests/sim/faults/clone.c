@@ -5,6 +5,7 @@
 #include "checks/rules.h"
 #include "harm.h"
 #include "node/internal.h"
+#include "node/standing/internal.h"
 #include "system/net.h"
 #include "volume.h"
 
@@ -134,7 +135,7 @@ static void note_clone_message(const struct raft_message *m)
 static void check_original(const struct life *life,
                            const struct raft_message *m)
 {
-    const struct claim *claim = &life->node->members.loss_claim;
+    const struct claim *claim = &life->node->standing->loss_claim;
 
     if (copy.stands_in && (claim->term == 0 || claim->ticks < REFUTE_TICKS))
         return;

@@ -204,12 +204,11 @@ static void resolve_refused_plan(struct disaster *d)
 /* Whether the survivor's data may have the history id of a recovery. */
 static bool has_recovery_history;
 
-SIM_WRAP(int, startup_end_forcing, struct startup *startup,
-         const struct wal_contents *log, enum startup_action action,
-         struct errmsg *msg)
+SIM_WRAP(int, standing_end_forcing, struct standing *standing, bool by_flag,
+         uint64_t term, struct errmsg *msg)
 {
-    has_recovery_history |= action == ACTION_RECOVER;
-    return __real_startup_end_forcing(startup, log, action, msg);
+    has_recovery_history |= !by_flag;
+    return __real_standing_end_forcing(standing, by_flag, term, msg);
 }
 
 /* An interrupted recovery may already have saved its new history id. Without the plan, the
@@ -244,14 +243,16 @@ static void rebuild_from_survivor(struct disaster *d)
         resolve_refused_plan(d);
         resolve_other_history(d);
     }
-    SIM_RULE(d->remedy != REMEDY_RECOVER || d->plan_was_deleted ||
-                 d->survivor->life->node->members.identity.history !=
-                     d->old_history,
-             "the survivor serves without carrying out its recovery");
+    SIM_RULE(
+        d->remedy != REMEDY_RECOVER || d->plan_was_deleted ||
+            standing_identity(d->survivor->life->node->standing)->history !=
+                d->old_history,
+        "the survivor serves without carrying out its recovery");
     start_old_members(d);
     pass(0, 3000);
     if (member_life(d->survivor->slot) != NULL &&
-        d->survivor->life->node->members.identity.history == d->old_history) {
+        standing_identity(d->survivor->life->node->standing)->history ==
+            d->old_history) {
         for (unsigned i = 0; i < d->size; i++)
             member_restart_after(member_at(i), SIM_MS);
         return;
@@ -386,7 +387,8 @@ static void verify(const struct disaster *d)
     int64_t lost = ledger_verify(leader, d->old_history, d->kept);
 
     SIM_RULE(!d->must_yield ||
-                 leader->node->members.identity.history == d->old_history,
+                 standing_identity(leader->node->standing)->history ==
+                     d->old_history,
              "the survivor has started a new history beside a serving quorum");
     /* Old members that returned may have gone further than the plan could know. */
     SIM_RULE(d->remedy != REMEDY_RECOVER || lost == 0 || lost > d->reached ||
@@ -403,7 +405,7 @@ static void verify(const struct disaster *d)
 static bool all_have_history(const struct disaster *d)
 {
     for (unsigned i = 0; i < d->size; i++)
-        if (member_at(i)->life->node->members.identity.history !=
+        if (standing_identity(member_at(i)->life->node->standing)->history !=
             d->old_history)
             return false;
     return true;
@@ -446,7 +448,7 @@ void disaster_run(void)
     };
 
     run_await(run_unconverged);
-    d.old_history = member_leader()->node->members.identity.history;
+    d.old_history = standing_identity(member_leader()->node->standing)->history;
     d.old_keys = lasting_keys();
     sim_say("the quorum is lost; remedy %d with %u", d.remedy,
             d.survivor->slot);

@@ -164,8 +164,8 @@ static bool has_recovered(const struct member *m)
 
     return life != NULL && leader != NULL && is_in_order(m) &&
            node_has_caught_up(life->node) && node_refusal(life->node) == NULL &&
-           life->node->members.loss_claim.term == 0 &&
-           !life->node->members.saved_identity.wal_unchecked &&
+           !standing_facts(life->node->standing).loss_suspected &&
+           !standing_saved_identity(life->node->standing)->wal_unchecked &&
            life->node->engine.applied ==
                raft_last_index(leader->node->engine.raft) &&
            raft_ids_has(&leader->node->engine.conf.voters, m->id) &&
@@ -241,10 +241,10 @@ static bool has_abandoned_history(const struct member *m)
     uint64_t *history = &histories[m->slot];
 
     if (m->life != NULL && m->life->up)
-        *history = m->life->node->members.identity.history;
+        *history = standing_identity(m->life->node->standing)->history;
     return over && m->harmed && !rules_have_ended() && leader != NULL &&
            *history != 0 &&
-           *history != leader->node->members.identity.history &&
+           *history != standing_identity(leader->node->standing)->history &&
            exits_first_histories_differ() && exits_blame_history(m);
 }
 

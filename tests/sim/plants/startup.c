@@ -8,6 +8,7 @@
 #include "faults/rejoin.h"
 #include "node/internal.h"
 #include "node/repair/internal.h"
+#include "node/standing/internal.h"
 #include "node/startup/internal.h"
 #include "plant.h"
 #include "system/member.h"
@@ -123,17 +124,17 @@ SIM_WRAP(int, identity_read_file, const char *dir, uint64_t member_id,
     return err;
 }
 
-SIM_WRAP(void, members_removed_self, struct members *members, bool verified)
+SIM_WRAP(void, standing_note_removed, struct standing *standing, bool verified)
 {
     if (!removed_keeps_voting.on)
-        __real_members_removed_self(members, verified);
+        __real_standing_note_removed(standing, verified);
 }
 
-SIM_WRAP(void, members_note_message, struct members *members,
+SIM_WRAP(void, standing_note_message, struct standing *standing,
          const struct raft_message *message, const char *refusal)
 {
     if (!rollback_ignored.on || refusal == NULL)
-        __real_members_note_message(members, message, refusal);
+        __real_standing_note_message(standing, message, refusal);
 }
 
 SIM_WRAP(bool, members_is_silent, const struct members *members, uint64_t id)
@@ -225,28 +226,28 @@ SIM_WRAP(bool, repair_can_check_wal, const struct node_config *config)
     return unchecked_wal_votes.on || __real_repair_can_check_wal(config);
 }
 
-SIM_WRAP(int, members_mark_wal_unchecked, const char *wal_dir,
+SIM_WRAP(int, standing_mark_wal_unchecked, const char *wal_dir,
          uint64_t member_id, struct errmsg *msg)
 {
     return unchecked_wal_votes.on
                ? 0
-               : __real_members_mark_wal_unchecked(wal_dir, member_id, msg);
+               : __real_standing_mark_wal_unchecked(wal_dir, member_id, msg);
 }
 
-SIM_WRAP(enum peers_verdict, members_judge_process, struct members *members,
+SIM_WRAP(enum peers_verdict, standing_judge_process, struct standing *standing,
          uint64_t id, uint64_t process_id, bool at_url)
 {
-    return clone_accepted.on
-               ? PEERS_ACCEPT
-               : __real_members_judge_process(members, id, process_id, at_url);
+    return clone_accepted.on ? PEERS_ACCEPT
+                             : __real_standing_judge_process(
+                                   standing, id, process_id, at_url);
 }
 
-SIM_WRAP(uint64_t, members_read_process, const struct members *members,
+SIM_WRAP(uint64_t, standing_read_process, const struct standing *standing,
          uint64_t id, unsigned status, struct bytes body)
 {
     return clone_accepted.on
                ? 0
-               : __real_members_read_process(members, id, status, body);
+               : __real_standing_read_process(standing, id, status, body);
 }
 
 SIM_WRAP(void, raft_lower_match, struct raft *raft, uint64_t id, uint64_t index)

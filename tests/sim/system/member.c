@@ -512,11 +512,11 @@ struct life *member_life(unsigned slot)
 static bool knows(const struct member *m, const struct member *other)
 {
     return member_life(m->slot) != NULL && other->directory != 0 &&
-           identity_directory(&m->life->node->members.saved_identity,
+           identity_directory(standing_saved_identity(m->life->node->standing),
                               other->id) == other->directory &&
            (other->life == NULL || !other->life->up ||
-            m->life->node->members.saved_identity.history ==
-                other->life->node->members.saved_identity.history);
+            standing_saved_identity(m->life->node->standing)->history ==
+                standing_saved_identity(other->life->node->standing)->history);
 }
 
 bool member_is_known_to_all(const struct member *m)

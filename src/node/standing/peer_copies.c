@@ -12,10 +12,11 @@
  *
  * In the last case, the process may also be a copy whose original is down. When a process
  * responds at the URL again, the leader forgets what was acknowledged from elsewhere. Its
- * heartbeats would otherwise prove to the original that it has lost entries (standing.c).
+ * heartbeats would otherwise prove to the original that it has lost entries (lost_entries.c).
  * Earlier acknowledgements stay, so a rolled-back directory is still found. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
@@ -29,7 +30,7 @@
 
 struct peer_process {
     struct peer_process *next;
-    struct members *members;
+    struct standing *standing;
     uint64_t member_id;
     /* Process ids; 0: none. */
     uint64_t accepted;
@@ -47,33 +48,40 @@ struct peer_process {
 
 /* ---- asking a URL for its process ---- */
 
-void members_put_process(const struct members *members, struct buf *out)
+uint64_t standing_choose_process_id(struct standing *standing)
 {
-    uint64_t id = members->domain->member_id;
+    CHECK(standing->process_id == 0);
+    standing->process_id = standing_random_id();
+    return standing->process_id;
+}
+
+void standing_put_process(const struct standing *standing, struct buf *out)
+{
+    uint64_t id = standing->domain->member_id;
 
     buf_printf(out, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 "\n", id,
-               identity_directory(&members->identity, id),
-               members->identity.history, members->process_id);
+               identity_directory(&standing->identity, id),
+               standing->identity.history, standing->process_id);
 }
 
-uint64_t members_process_timeout_ms(const struct members *members)
+/* Returns how long a registered peer URL may take to name its process. */
+static uint64_t process_timeout_ms(const struct standing *standing)
 {
-    return members->config->election_ms / 2;
+    return standing->config->election_ms / 2;
 }
 
-struct peers_call members_process_call(const struct members *members)
+struct peers_call standing_process_call(const struct standing *standing)
 {
     return (struct peers_call){.method = "GET",
-                               .path = MEMBERS_PROCESS_PATH,
+                               .path = STANDING_PROCESS_PATH,
                                .response_max = PROCESS_TEXT_MAX,
-                               .timeout_ms =
-                                   members_process_timeout_ms(members)};
+                               .timeout_ms = process_timeout_ms(standing)};
 }
 
-uint64_t members_read_process(const struct members *members, uint64_t id,
-                              unsigned status, struct bytes body)
+uint64_t standing_read_process(const struct standing *standing, uint64_t id,
+                               unsigned status, struct bytes body)
 {
-    uint64_t known = identity_directory(&members->identity, id);
+    uint64_t known = identity_directory(&standing->identity, id);
     char text[PROCESS_TEXT_MAX] = "";
     char *at = text;
     uint64_t directory;
@@ -92,42 +100,42 @@ uint64_t members_read_process(const struct members *members, uint64_t id,
     /* A process with another history is not the original either. It may be the
      * member from which a recovered or forced cluster was copied. */
     history = strtoull(at, &at, 16);
-    if (history != 0 && members->identity.history != 0 &&
-        history != members->identity.history)
+    if (history != 0 && standing->identity.history != 0 &&
+        history != standing->identity.history)
         return 0;
     return strtoull(at, NULL, 16);
 }
 
 /* ---- the records ---- */
 
-static struct peer_process *find_process(const struct members *members,
+static struct peer_process *find_process(const struct standing *standing,
                                          uint64_t id)
 {
-    struct peer_process *peer = members->processes;
+    struct peer_process *peer = standing->processes;
 
     while (peer != NULL && peer->member_id != id)
         peer = peer->next;
     return peer;
 }
 
-static struct peer_process *add_process(struct members *members, uint64_t id)
+static struct peer_process *add_process(struct standing *standing, uint64_t id)
 {
     struct peer_process *peer = mem_zalloc(sizeof(*peer));
 
-    peer->members = members;
+    peer->standing = standing;
     peer->member_id = id;
-    peer->next = members->processes;
-    members->processes = peer;
+    peer->next = standing->processes;
+    standing->processes = peer;
     return peer;
 }
 
-void members_prune_processes(struct members *members)
+void standing_prune_processes(struct standing *standing,
+                              const struct raft_ids *kept)
 {
-    for (struct peer_process **at = &members->processes; *at != NULL;) {
+    for (struct peer_process **at = &standing->processes; *at != NULL;) {
         struct peer_process *peer = *at;
 
-        if (peer->claimant != 0 ||
-            raft_ids_has(&members->remote.peer_ids, peer->member_id)) {
+        if (peer->claimant != 0 || raft_ids_has(kept, peer->member_id)) {
             at = &peer->next;
             continue;
         }
@@ -136,9 +144,9 @@ void members_prune_processes(struct members *members)
     }
 }
 
-void members_note_process_heard(struct members *members, uint64_t id)
+void standing_note_process_heard(struct standing *standing, uint64_t id)
 {
-    struct peer_process *peer = find_process(members, id);
+    struct peer_process *peer = find_process(standing, id);
 
     if (peer != NULL)
         peer->heard_ns = clock_mono_ns();
@@ -152,13 +160,13 @@ static void accept_process(struct peer_process *peer, uint64_t process_id)
         return;
     peer->accepted = process_id;
     peer->heard_ns = 0;
-    peers_keep_process(peer->members->remote.peers, peer->member_id,
+    peers_keep_process(peer->standing->remote->peers, peer->member_id,
                        process_id);
 }
 
 static void accept_at_url(struct peer_process *peer, uint64_t process_id)
 {
-    const struct engine *engine = peer->members->engine;
+    const struct engine *engine = peer->standing->engine;
 
     if (peer->is_elsewhere && engine->raft != NULL)
         raft_lower_match(engine->raft, peer->member_id,
@@ -169,7 +177,7 @@ static void accept_at_url(struct peer_process *peer, uint64_t process_id)
 
 static void accept_elsewhere(struct peer_process *peer, uint64_t process_id)
 {
-    const struct engine *engine = peer->members->engine;
+    const struct engine *engine = peer->standing->engine;
 
     if (!peer->is_elsewhere) {
         peer->is_elsewhere = true;
@@ -186,17 +194,17 @@ static bool is_process_silent(const struct peer_process *peer)
 {
     return peer->heard_ns == 0 ||
            clock_mono_ns() - peer->heard_ns >=
-               members_process_timeout_ms(peer->members) * NS_PER_MS;
+               process_timeout_ms(peer->standing) * NS_PER_MS;
 }
 
 /* etcd and older members have no process id, and respond to
- * MEMBERS_PROCESS_PATH with 404. If the member is connected although no process
+ * STANDING_PROCESS_PATH with 404. If the member is connected although no process
  * has been accepted, the URL is taken to lead to such a member. */
 static bool is_older_process_at_url(const struct peer_process *peer,
                                     unsigned status)
 {
     return status == 404 && peer->accepted == 0 &&
-           peers_active_since(peer->members->remote.peers, peer->member_id) !=
+           peers_active_since(peer->standing->remote->peers, peer->member_id) !=
                0;
 }
 
@@ -207,15 +215,16 @@ static void on_process_named(struct peers_call *call, int err, unsigned status,
                              struct bytes body)
 {
     struct peer_process *peer = container_of(call, struct peer_process, call);
-    const struct members *members = peer->members;
+    const struct standing *standing = peer->standing;
     uint64_t claimant = peer->claimant;
     uint64_t at_url =
-        err == 0 ? members_read_process(members, peer->member_id, status, body)
-                 : 0;
+        err == 0
+            ? standing_read_process(standing, peer->member_id, status, body)
+            : 0;
 
     peer->claimant = 0;
     if (err == ERR_STOPPED || err == ERR_NOTFOUND ||
-        members->engine->raft == NULL || members->remote.peers == NULL)
+        standing->engine->raft == NULL || standing->remote->peers == NULL)
         return;
     if (at_url != 0) {
         if (at_url != claimant)
@@ -228,16 +237,17 @@ static void on_process_named(struct peers_call *call, int err, unsigned status,
     }
 }
 
-enum peers_verdict members_judge_process(struct members *members, uint64_t id,
-                                         uint64_t process_id, bool at_url)
+enum peers_verdict standing_judge_process(struct standing *standing,
+                                          uint64_t id, uint64_t process_id,
+                                          bool at_url)
 {
-    struct peer_process *peer = find_process(members, id);
+    struct peer_process *peer = find_process(standing, id);
 
     /* A member whose addition has not been applied here has no registered URL yet. */
-    if (!raft_ids_has(&members->remote.peer_ids, id))
+    if (!raft_ids_has(&standing->remote->peer_ids, id))
         return PEERS_ACCEPT;
     if (peer == NULL)
-        peer = add_process(members, id);
+        peer = add_process(standing, id);
     if (at_url)
         accept_at_url(peer, process_id);
     if (process_id == peer->accepted)
@@ -247,10 +257,10 @@ enum peers_verdict members_judge_process(struct members *members, uint64_t id,
     if (peer->claimant == 0) {
         peer->claimant = process_id;
         peer->previous = peer->accepted;
-        peer->call = members_process_call(members);
+        peer->call = standing_process_call(standing);
         peer->call.to = id;
         peer->call.done = on_process_named;
-        peers_call(members->remote.peers, &peer->call);
+        peers_call(standing->remote->peers, &peer->call);
     }
     return PEERS_RETRY;
 }
