@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -109,7 +108,7 @@ func TestAuditNeverRecreatesDirectory(t *testing.T) {
 	}
 	awaitUpload(t, s, isGone)
 	putOnce(t, s, "while it is away")
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	s.Restart(t)
 	awaitUpload(t, s, isGone)
 
@@ -125,7 +124,7 @@ func TestAuditReportsEmptyLocationAfterRestart(t *testing.T) {
 	t.Parallel()
 	a := newArchive(t)
 	s := idleMember(t, a)
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	succeeds(0, os.RemoveAll(a.path(a.newest(t).History)))
 	s.Restart(t)
 	if got := awaitUpload(t, s, uploadCaughtUp); got.Gaps != 1 {

@@ -93,7 +93,7 @@ func TestHistoryReplacesItsParent(t *testing.T) {
 	s := idleMember(t, a)
 	first := a.newest(t).History
 	for _, revision := range []string{"2", "3"} {
-		succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+		s.Shutdown(t)
 		succeeds(0, os.RemoveAll(s.DataDir))
 		a.restoreInto(t, s, "--history", first, "--to-revision", revision)
 		s.Restart(t)

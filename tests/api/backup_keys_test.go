@@ -91,7 +91,7 @@ func TestBackupRefusesPlaintextInEncryptedHistory(t *testing.T) {
 	}
 
 	// The member remembers it, also if the location no longer shows it.
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	history, away := a.newest(t).History, filepath.Join(harness.TempDir(t), "away")
 	succeeds(0, os.Rename(a.path(history), away))
 	s.Restart(t)
@@ -138,7 +138,7 @@ func TestBackupPausedLeaderYieldsToOtherKeys(t *testing.T) {
 
 	succeeds(0, first.Signal(syscall.SIGCONT))
 	awaitUpload(t, first, uploadCaughtUp)
-	succeeds(first.Stop(syscall.SIGTERM, harness.Patience()))
+	first.Shutdown(t)
 	if after := a.objects(""); !slices.Equal(before, after) {
 		t.Errorf("the location had %v, and has %v", before, after)
 	}
@@ -159,7 +159,7 @@ func TestBackupShutdownAfterPauseNeedsNoAudit(t *testing.T) {
 	time.Sleep(4 * time.Second)
 	succeeds(0, s.Signal(syscall.SIGCONT))
 	putOnce(t, s, "last")
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	if len(a.objects("")) != objects+1 || len(a.objects(".log")) != segments+1 {
 		t.Errorf("want one more segment and nothing else, got %v", a.objects(""))
 	}

@@ -319,7 +319,7 @@ func TestUploadAtShutdownAndAfterRestore(t *testing.T) {
 	old := a.await(t, func(archiveHistory) bool { return true }).History
 	write(t, httpClient(t, s), "pending", 40, 10)
 	revision := headRevision(t, httpClient(t, s))
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 
 	// The restored member's indexes start again below those in the backup.
 	restored := harness.New(t, a.options())
@@ -479,7 +479,7 @@ func TestUploadDoesNotDelayShutdown(t *testing.T) {
 	awaitUpload(t, s, uploadCaughtUp)
 	s3.InjectAlways(harness.S3Unavailable)
 	succeeds(httpClient(t, s).Put(timeout(t), "not", "uploaded"))
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	if !strings.Contains(s.Log(), "shutting down before all entries are in the backup") {
 		t.Errorf("the shutdown did not cancel the upload\n%s", s.LogTail(10))
 	}

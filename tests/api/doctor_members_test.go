@@ -52,6 +52,7 @@ func handLeadershipTo(t *testing.T, cluster *harness.Cluster, s *harness.Server)
 	})
 }
 
+// shutDown ignores the exit status, because the member may run the faulty release.
 func shutDown(s *harness.Server) {
 	if s.Alive() {
 		_, _ = s.Stop(syscall.SIGTERM, harness.Patience())

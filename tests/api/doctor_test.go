@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -119,7 +118,7 @@ func TestDoctorSoundCluster(t *testing.T) {
 	// Restarts hand over leadership, so no member waits for the long timeout.
 	for _, s := range cluster.Members {
 		leader(t, cluster)
-		succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+		s.Shutdown(t)
 		s.AddArgs("--election-timeout", "50000")
 		s.Restart(t)
 	}
@@ -148,9 +147,7 @@ func TestDoctorSoundCluster(t *testing.T) {
 	if d = diagnose(t, "--data-dir", stopped.DataDir); d.code != 1 || !strings.Contains(d.skipped(), "integrity") {
 		t.Errorf("a directory in use: %+v", d)
 	}
-	if _, err := stopped.Stop(syscall.SIGTERM, time.Minute); err != nil {
-		t.Fatal(err)
-	}
+	stopped.Shutdown(t)
 	if !pollDoctor(func() bool {
 		d = diagnose(t, "--endpoints", cluster.Members[0].Endpoint)
 		return d.code == 3

@@ -145,7 +145,7 @@ func TestDiskWithoutSizes(t *testing.T) {
 	client := httpClient(t, s)
 	mustCall(t)(client.Put(timeout(t), "key", "value"))
 	mustCall(t)(client.Defragment(timeout(t), s.Endpoint))
-	mustCall(t)(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	s.Restart(t)
 	if !strings.Contains(s.Log(), `"checkpoint-revision"`) {
 		t.Error("no index checkpoint was written")

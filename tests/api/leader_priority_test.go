@@ -5,7 +5,6 @@ package api
 import (
 	"fmt"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -63,7 +62,7 @@ func TestLeaderPriority(t *testing.T) {
 
 	lead(t, cluster, never)
 	requireNoPriorityTransfer(t, never, len(never.Log()))
-	mustCall(t)(never.Stop(syscall.SIGTERM, harness.Patience()))
+	never.Shutdown(t)
 	never.Restart(t)
 	awaitLeadership(t, cluster, first)
 

@@ -3,7 +3,6 @@ package api
 // Tests of the time that leases keep when the leader changes.
 
 import (
-	"syscall"
 	"testing"
 	"time"
 
@@ -72,7 +71,7 @@ func TestLeaseKeepsTimeInTransfer(t *testing.T) {
 	move := func() { lead(t, cluster, follower(t, cluster)) }
 	restart := func() {
 		s := leader(t, cluster)
-		mustCall(t)(s.Stop(syscall.SIGTERM, harness.Patience()))
+		s.Shutdown(t)
 		s.Restart(t)
 	}
 	for _, change := range []func(){move, restart} {

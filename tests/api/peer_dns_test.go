@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -91,9 +90,7 @@ func putAndStop(t *testing.T, running ...*harness.Server) {
 	}
 	client.Close()
 	for _, s := range running {
-		if _, err := s.Stop(syscall.SIGTERM, harness.Patience()); err != nil {
-			t.Errorf("stopping %s: %v", s.Name, err)
-		}
+		s.Shutdown(t)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"strings"
-	"syscall"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -47,7 +46,7 @@ func TestPeerSchemeMismatchFailsReadiness(t *testing.T) {
 		if registered == "http" {
 			back = address
 		}
-		mustCall(t)(s.Stop(syscall.SIGTERM, harness.Patience()))
+		s.Shutdown(t)
 		s.AddArgs("--listen-peer-urls", listening+"://"+back)
 		s.Restart(t)
 		if status, body := clientPage(s, "/readyz"); status != 503 ||

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -32,7 +31,7 @@ func bumpSurvivor(t *testing.T) (*harness.Cluster, *harness.Server, []string) {
 	succeeds(0, cluster.Run())
 	s := follower(t, cluster)
 	store, early := filepath.Join(s.DataDir, "member/kv"), filepath.Join(harness.TempDir(t), "kv")
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	copyDir(t, store, early)
 	s.Restart(t)
 	client := httpClient(t, s)
@@ -42,7 +41,7 @@ func bumpSurvivor(t *testing.T) (*harness.Cluster, *harness.Server, []string) {
 	succeeds(client.Put(timeout(t), "key", "new"))
 	succeeds(client.Txn(timeout(t)).If(clientv3.Compare(clientv3.ModRevision("key"), "=", 4)).
 		Then(clientv3.OpPut("compared", "yes")).Commit())
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	cluster.Kill()
 	succeeds(0, os.RemoveAll(store))
 	copyDir(t, early, store)
@@ -78,7 +77,7 @@ func TestRecoverBumpReachesNewMembers(t *testing.T) {
 	bumpRequire(t, addedMember(t, cluster, s, ""), bumpedRevision)
 	sameHashes(t, cluster)
 
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	mustTool(t, append([]string{"check"}, dirs...)...)
 	s.Restart(t)
 	bumpRequire(t, s, bumpedRevision)
@@ -110,21 +109,21 @@ func TestRecoverBumpCanBeChosen(t *testing.T) {
 	bumpRequire(t, s, 5)
 
 	// It is the only voter now, so nothing can be lost.
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	apply(0, "The revision is kept")
 	s.Restart(t)
 	bumpRequire(t, s, 5)
 
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	apply(0, "starts at revision 1005", "--bump-revision=1000")
 	s.Restart(t)
 	bumpRequire(t, s, 1005)
 
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	apply(0, "starts at revision 2005", "--bump-revision=1000")
 	s.Restart(t)
 	bumpRequire(t, s, 2005)
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	mustTool(t, append([]string{"check"}, dirs...)...)
 }
 

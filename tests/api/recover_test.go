@@ -136,9 +136,7 @@ func TestRecoverChoosesTheBestLog(t *testing.T) {
 	if _, err := client.MemberAddAsLearner(timeout(t), []string{lost.PeerURL}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := best.Stop(syscall.SIGTERM, harness.Patience()); err != nil {
-		t.Fatal(err)
-	}
+	best.Shutdown(t)
 	recoverCommand(t, 1, "already been carried out", apply...)
 	recoverCommand(t, 1, "different histories", "plan", first, recoverReport(t, best))
 	// A plan that was put back by hand stops the startup instead of acting again.
@@ -300,9 +298,7 @@ func TestRecoverRefusesChangedAndDamagedDirectories(t *testing.T) {
 	plan := recoverFile(t, recoverCommand(t, 0, "", "plan", report).Stdout)
 	s.Restart(t)
 	putOnce(t, s, "a value to damage")
-	if _, err := s.Stop(syscall.SIGTERM, harness.Patience()); err != nil {
-		t.Fatal(err)
-	}
+	s.Shutdown(t)
 	recoverCommand(t, 1, "has changed since it was inspected", append([]string{"apply", plan, "--confirm"}, dirs...)...)
 	recoverCommand(t, 1, "two different reports", "plan", report,
 		recoverFile(t, recoverCommand(t, 0, "", inspect...).Stdout))

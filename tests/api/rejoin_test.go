@@ -189,9 +189,7 @@ func TestRejoinAfterDamage(t *testing.T) {
 			for _, d := range damages {
 				t.Log(d.name)
 				putOnce(t, s, d.name)
-				if _, err := s.Stop(os.Interrupt, harness.Patience()); err != nil {
-					t.Fatal(err)
-				}
+				s.Shutdown(t)
 				witness := d.name + ".wal.note"
 				if err := os.WriteFile(filepath.Join(wal, witness), nil, 0o600); err != nil {
 					t.Fatal(err)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -50,7 +49,7 @@ func endHistory(t *testing.T, s *harness.Server) storedHistory {
 	a := archive(filepath.Join(volumeOf(s), "backups"))
 	id := awaitUpload(t, s, uploadCaughtUp).History
 	a.await(t, func(h archiveHistory) bool { return h.History == id && h.Ranges[len(h.Ranges)-1].To.Index >= applied })
-	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	return storedHistory{id, hash.HashRevision, hash.Hash}
 }
 

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -135,7 +134,7 @@ func writeFixture(t *testing.T, commit string) {
 	s := harness.Start(t, harness.Options{Binary: releasedBinary(t, commit),
 		DataDir: filepath.Join(dir, "stopped"), Args: flags})
 	writeFixtureStart(t, httpClient(t, s))
-	mustCall(t)(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	s.SetArgs(append(flags, "--backend-batch-interval", "1h")...)
 	s.Restart(t)
 	writeFixtureEnd(t, httpClient(t, s))
@@ -146,6 +145,6 @@ func writeFixture(t *testing.T, commit string) {
 	sameContent(t, expected, fixtureContent(t, s))
 	mustRun(t, harness.Tool(t, "etcdctl"), "--endpoints", s.Endpoint, "--user",
 		"root:"+fixtureRootPassword, "snapshot", "save", filepath.Join(dir, "snapshot.db"))
-	mustCall(t)(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	packFixture(t, commit, dir)
 }

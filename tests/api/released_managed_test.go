@@ -160,9 +160,7 @@ func testHostsBesideRelease(t *testing.T, old string) {
 	}
 	// The others accept a write while the host is down, and all hosts then serve it.
 	upgrade := func(h, writer *harness.ManagedHost) {
-		if !h.Member.Stop(harness.Patience()) {
-			t.Fatalf("%s did not shut down: %s", h.Name, h.Member.Output())
-		}
+		harness.ShutdownManaged(h)
 		key := "while " + h.Name + " was down"
 		client := writer.Client(writer)
 		harness.Await(t, "a write "+key, func() bool { return harness.ManagedPut(client, key) == nil })

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -114,7 +113,7 @@ func checkReleasedMember(t *testing.T, s *harness.Server, expected []string) {
 	must(root.Defragment(timeout(t), s.Endpoint))
 	root.Close()
 	before := fixtureContent(t, s)
-	must(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Shutdown(t)
 	s.Restart(t)
 	sameContent(t, before, fixtureContent(t, s))
 }
@@ -186,7 +185,7 @@ func testBesideRelease(t *testing.T, old string) {
 		awaitWrites()
 		for _, s := range slices.Clone(cluster.Members) {
 			disrupting(t, cluster, load, s, func() {
-				mustCall(t)(s.Stop(syscall.SIGTERM, harness.Patience()))
+				s.Shutdown(t)
 				s.SetBinary(harness.Chorad(t))
 				s.Restart(t)
 			})

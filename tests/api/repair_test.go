@@ -333,7 +333,7 @@ func TestRepairPageBesideEtcd(t *testing.T) {
 	}) {
 		t.Fatal("the member has not saved its source")
 	}
-	mustCall(t)(victim.Stop(os.Interrupt, harness.Patience()))
+	victim.Shutdown(t)
 	// A page begins with its own number. Freed copies of the page are damaged too.
 	data, err := os.ReadFile(storeFileOf(victim))
 	mustCall(t)(data, err)
@@ -462,7 +462,7 @@ func TestRepairIsRetriedAfterAFailedTransfer(t *testing.T) {
 	for i := range 34 {
 		mustCall(t)(client.Put(timeout(t), fmt.Sprint("large", i), strings.Repeat("y", 1<<20)))
 	}
-	mustCall(t)(victim.Stop(syscall.SIGTERM, harness.Patience()))
+	victim.Shutdown(t)
 	cluster.Kill()
 	damageKey(t, victim, "key")
 	harness.WriteFile(t, filepath.Join(victim.DataDir, "member/repair/pending"), "", 0o600)

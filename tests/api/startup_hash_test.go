@@ -4,7 +4,6 @@ package api
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -33,14 +32,14 @@ func TestStartupCheckPassesOnlyAfterComparison(t *testing.T) {
 	a, b, c := cluster.Members[0], cluster.Members[1], cluster.Members[2]
 	// The others compact past the stopped member's revision. They would still hash the
 	// compacted revision itself, so that takes two writes.
-	mustCall(t)(c.Stop(os.Interrupt, harness.Patience()))
+	c.Shutdown(t)
 	putOnce(t, a, "after")
 	putOnce(t, a, "later")
 	revision := sameRevision(t, &harness.Cluster{Members: cluster.Others(c)})
 	mustCall(t)(httpClient(t, a).Compact(timeout(t), revision-1))
 	awaitLogs(t, "finished scheduled compaction", a, b)
 	for _, s := range cluster.Others(c) {
-		mustCall(t)(s.Stop(os.Interrupt, harness.Patience()))
+		s.Shutdown(t)
 	}
 
 	launchMembers(t, a)
@@ -58,7 +57,7 @@ func TestStartupCheckMeetsDamagedRecord(t *testing.T) {
 	t.Parallel()
 	restartDamaged := func(t *testing.T, s *harness.Server) {
 		storeKey(t, httpClient(t, s), "key", s)
-		mustCall(t)(s.Stop(os.Interrupt, harness.Patience()))
+		s.Shutdown(t)
 		damageKey(t, s, "key")
 		s.AddArgs(initialCheckFlag)
 		launchMembers(t, s)
@@ -112,7 +111,7 @@ func TestHashChecksSkipCompactionWithoutKeys(t *testing.T) {
 	}
 	awaitLogs(t, "no comparable hash", etcd)
 
-	mustCall(t)(s.Stop(os.Interrupt, harness.Patience()))
+	s.Shutdown(t)
 	s.AddArgs(initialCheckFlag)
 	launchMembers(t, s)
 	requireInitialCheckSkipped(t, s, "a compaction")
@@ -132,7 +131,7 @@ func TestHashCheckLogsWhyPeerRefuses(t *testing.T) {
 		mustCall(t)(httpClient(t, other).Compact(timeout(t), revision))
 		awaitLogs(t, fmt.Sprintf(`scheduled compaction","compact-revision":%d,`, revision), cluster.Members...)
 	}
-	mustCall(t)(restarted.Stop(os.Interrupt, harness.Patience()))
+	restarted.Shutdown(t)
 	restarted.Restart(t)
 	leadAt(t, cluster, checker)
 	awaitLogs(t, refusedAsCompacted, checker)

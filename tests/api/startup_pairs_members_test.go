@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -18,15 +17,6 @@ import (
 
 	"chorad.tests/api/harness"
 )
-
-// shutDownMembers lets each member flush its store before it exits.
-func shutDownMembers(t *testing.T, members ...*harness.Server) {
-	t.Helper()
-	for _, s := range members {
-		mustCall(t)(nil, s.Signal(syscall.SIGTERM))
-		awaitExitStatus(t, s)
-	}
-}
 
 func requireKeyAbsent(t *testing.T, s *harness.Server, key string) {
 	t.Helper()
@@ -54,7 +44,7 @@ func TestStartupEmptiedMemberDoesNotVoteWithEtcd(t *testing.T) {
 		})
 	})
 	leadAt(t, cluster, sound)
-	shutDownMembers(t, stale)
+	stale.Shutdown(t)
 	putOnce(t, sound, "after")
 	cluster.Kill()
 	emptyVolume(t, s)
@@ -145,7 +135,7 @@ func TestStartupRemembersRemoval(t *testing.T) {
 	cluster := clusterWithHistory(t, false, noReconfigCheckFlag)
 	s := follower(t, cluster)
 	id := memberID(t, s)
-	shutDownMembers(t, s)
+	s.Shutdown(t)
 	mustCall(t)(httpClient(t, leader(t, cluster)).MemberRemove(timeout(t), id))
 	launchMembers(t, s)
 	awaitExitStatus(t, s)

@@ -42,7 +42,7 @@ func TestStartupOldPeerSparesRebuiltMember(t *testing.T) {
 	old.Kill()
 	emptyVolume(t, rebuilt)
 	launchAndPut(t, "new", rebuilt)
-	shutDownMembers(t, rebuilt)
+	rebuilt.Shutdown(t)
 	launchAndPut(t, "restarted", rebuilt)
 
 	launchMembers(t, old)
@@ -65,7 +65,7 @@ func TestStartupOldPeerCannotRemoveRestoredMember(t *testing.T) {
 	putOnce(t, kept, "saved")
 	requireRejoined(t, cluster, "saved", replaced)
 	file := saveSnapshotOf(t, kept)
-	shutDownMembers(t, old)
+	old.Shutdown(t)
 	restoreMembers(t, file, []*harness.Server{kept, replaced})
 	launchAndPut(t, "restored", kept, replaced)
 
@@ -88,7 +88,7 @@ func TestStartupForgetsRemovalReportedByOldEtcd(t *testing.T) {
 	stale, other, s := cluster.Members[0], cluster.Members[1], cluster.Members[2]
 	lead(t, cluster, stale)
 	mustCall(t)(httpClient(t, stale).MemberRemove(timeout(t), memberID(t, s)))
-	shutDownMembers(t, stale)
+	stale.Shutdown(t)
 	for _, m := range []*harness.Server{other, s} {
 		emptyVolume(t, m)
 		m.SetBinary(harness.Chorad(t))
@@ -143,7 +143,7 @@ func TestStartupForgetsRemovalReportedByUnrelatedPeer(t *testing.T) {
 		awaitExitStatus(t, s)
 		emptyVolume(t, s)
 	}
-	shutDownMembers(t, stale)
+	stale.Shutdown(t)
 	launchAndPut(t, "new", others...)
 	awaitHistory(t, &harness.Cluster{Members: others})
 

@@ -303,9 +303,7 @@ func TestTracingCollectorHangs(t *testing.T) {
 	}
 	overloadAwait(t, s, spansFailed, func(n float64) bool { return n > 0 })
 	tracedCall(t, s, "KV/Put", tracingPut, &pb.PutResponse{})
-	if _, err := s.Stop(syscall.SIGTERM, harness.Patience()); err != nil {
-		t.Fatalf("shutdown: %v\n%s", err, s.LogTail(10))
-	}
+	s.Shutdown(t)
 }
 
 func TestTracingBadAddress(t *testing.T) {

@@ -51,14 +51,6 @@ func backUpNow(h *host) {
 		"--cert", h.File("admin.pem"), "--key", h.File("admin.key")).Expect(h.T, 0, "is stored")
 }
 
-func stop(hosts ...*host) {
-	for _, h := range hosts {
-		if !h.Member.Stop(harness.Patience()) {
-			h.T.Fatalf("%s did not stop", h.Name)
-		}
-	}
-}
-
 // restore runs the command on a stopped host, starts its member, and returns the output.
 func restore(h *host, args ...string) string {
 	h.T.Helper()

@@ -48,7 +48,7 @@ func TestInitFromEncryptedBackup(t *testing.T) {
 	put(lost, "kept")
 	backUpNow(lost)
 	snapshot := saveSnapshot(lost)
-	stop(lost)
+	harness.ShutdownManaged(lost)
 	list := func() string { return harness.Run(t, "ls", "-lR", "--full-time", dir).Expect(t, 0, "") }
 	source := []string{"init", "--name", "m1", "--from", url, "--backup-identity-file", key}
 
@@ -71,7 +71,7 @@ func TestInitFromEncryptedBackup(t *testing.T) {
 	requireHostUsers(rebuilt)
 	seen := put(rebuilt, "later")
 	backUpNow(rebuilt)
-	stop(rebuilt)
+	harness.ShutdownManaged(rebuilt)
 
 	// A drill with the same location must not become the cluster's default source.
 	careless := harness.NewManagedHost(t, "m1")
@@ -80,7 +80,7 @@ func TestInitFromEncryptedBackup(t *testing.T) {
 	careless.FinishSetup()
 	etcdctl(careless, "del", "later").Expect(t, 0, "1")
 	backUpNow(careless)
-	stop(careless)
+	harness.ShutdownManaged(careless)
 	restore(rebuilt, "--backup-identity-file", key)
 	harness.RequireManaged(t, "later", rebuilt)
 	if revision := put(rebuilt, "new"); revision < seen+1e9 {

@@ -36,10 +36,10 @@ func TestRestoreFromOwnBackup(t *testing.T) {
 	requireText(t, m1.Run("restore", "--dry-run", "--to-revision", fmt.Sprint(good)),
 		"would refuse", m2.Port(0), last.Port(0), "drops at least 1 revision", "Nothing was changed")
 	m2.Fails("is already a member", "restore", "--join", m1.Address)
-	stop(hosts[1:]...)
+	harness.ShutdownManaged(hosts[1:]...)
 	m1.Fails("is running without systemd", "restore")
 
-	stop(m1)
+	harness.ShutdownManaged(m1)
 	out := restore(m1, "--to-revision", fmt.Sprint(good))
 	requireText(t, out, "must stay stopped", last.Port(0), "drops at least 1 revision", "before-restore-",
 		"replaces history", joinAdvice+" "+m1.Port(0))
@@ -58,7 +58,7 @@ func TestRestoreFromOwnBackup(t *testing.T) {
 
 	// A rejoin needs a quorum of the others.
 	if len(hosts) > 2 {
-		stop(last)
+		harness.ShutdownManaged(last)
 		removeData(last)
 		last.Launch()
 		last.AwaitLog("rejoined the cluster")
@@ -67,14 +67,14 @@ func TestRestoreFromOwnBackup(t *testing.T) {
 	// The new history is the default source, also on a host without data.
 	seen := put(m2, "later")
 	backUpNow(m2)
-	stop(hosts...)
+	harness.ShutdownManaged(hosts...)
 	removeData(m2)
 	requireText(t, m1.Run("restore", "--to-revision", fmt.Sprint(good)), fmt.Sprintf("restored revision %d ", good))
 	restore(m2)
 
 	// m1 was restored too, so it must not serve a second cluster, even while m2 is down.
 	requireRefusal(m1, joinAdvice+" "+m2.Port(0))
-	stop(m2)
+	harness.ShutdownManaged(m2)
 	requireRefusal(m1, joinAdvice+" "+m2.Port(0))
 	m2.Restart()
 	restore(m1, "--join", m2.Port(0))
@@ -93,11 +93,11 @@ func TestRestoreFromOlderSnapshot(t *testing.T) {
 	snapshot := saveSnapshot(m1)
 	m1.Run("remove", removed.Name)
 	leftOut := m1.Add("m3")
-	stop(leftOut, m1, removed)
+	harness.ShutdownManaged(leftOut, m1, removed)
 
 	restore(m1, "--from", snapshot)
 	seen := put(m1, "lost")
-	stop(m1)
+	harness.ShutdownManaged(m1)
 	removeData(m1)
 	// The second restore must still know the members that the first has replaced.
 	requireText(t, restore(m1, "--from", snapshot), leftOut.Port(0), "since an earlier restore")
@@ -113,7 +113,7 @@ func TestRestoreFromOlderSnapshot(t *testing.T) {
 	leftOut.AwaitLog(mismatch)
 	m1.AwaitLog(mismatch)
 	m1.Fails("a member is running at "+leftOut.Port(0), "restore", "--from", snapshot)
-	stop(leftOut)
+	harness.ShutdownManaged(leftOut)
 	requireOldCopies(leftOut, "data/member/kv/data.mdb", 1)
 	removeData(leftOut)
 	leftOut.Launch()
@@ -137,7 +137,7 @@ func TestRestoredHostLeavesMajorityRunning(t *testing.T) {
 	hosts := harness.StartManaged(t, 3)
 	m1, m2, m3 := hosts[0], hosts[1], hosts[2]
 	snapshot := saveSnapshot(m1)
-	stop(hosts...)
+	harness.ShutdownManaged(hosts...)
 	restore(m3, "--from", snapshot)
 
 	m1.Launch()
@@ -147,14 +147,14 @@ func TestRestoredHostLeavesMajorityRunning(t *testing.T) {
 	}
 	m1.AwaitLog(ready)
 	put(m1, "kept")
-	stop(m3)
+	harness.ShutdownManaged(m3)
 	m3.Fails("chorad cluster remove m3", "restore", "--join", m1.Address)
 	m1.Run("remove", "m3")
 	restore(m3, "--join", m1.Address)
 	harness.RequireManaged(t, "kept", hosts...)
 
 	// Of restored hosts that start together, at most one serves.
-	stop(hosts...)
+	harness.ShutdownManaged(hosts...)
 	for _, h := range hosts {
 		h.Run("restore", "--from", snapshot)
 	}
@@ -190,7 +190,7 @@ func TestRestoreWithWALDirectory(t *testing.T) {
 	snapshot := saveSnapshot(h)
 	watch := h.Client(h).Watch(t.Context(), "kept", clientv3.WithCreatedNotify())
 	<-watch
-	stop(h)
+	harness.ShutdownManaged(h)
 
 	data, err := os.ReadFile(snapshot)
 	harness.Must(t, err)
@@ -262,7 +262,7 @@ func TestRestoreTakesS3Settings(t *testing.T) {
 	h.FinishSetup()
 	put(h, "kept")
 	backUpNow(h)
-	stop(h)
+	harness.ShutdownManaged(h)
 	restore(h)
 	harness.RequireManaged(t, "kept", h)
 }

@@ -4,7 +4,6 @@ package localfaults
 
 import (
 	"io"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -62,8 +61,7 @@ func TestInitialCheckWithoutLiveKey(t *testing.T) {
 	cluster := harness.NewCluster(t, harness.Options{}, "", harness.Tool(t, "etcd"), "")
 	a, etcd, restarted := start(t, cluster)
 	deleteLastKey(t, restarted)
-	_, err := restarted.Stop(os.Interrupt, harness.Patience())
-	harness.Must(t, err)
+	restarted.Shutdown(t)
 	a.compact()
 	for _, m := range []member{a, etcd} {
 		harness.Await(t, "both compactions", func() bool { return strings.Count(m.Log(), "storing new hash") == 2 })

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -155,11 +154,6 @@ func (c *cluster) wantInvalid(what, token string, members ...*harness.Server) {
 func (c *cluster) crash(s *harness.Server) {
 	s.Kill()
 	harness.Must(c.t, s.Launch())
-}
-
-func (c *cluster) stop(s *harness.Server) {
-	_, err := s.Stop(syscall.SIGTERM, harness.Patience())
-	harness.Must(c.t, err)
 }
 
 // repeat calls `use` for the duration. It counts the calls, which leaves out the time in which the

@@ -113,7 +113,7 @@ func TestTokensSurviveRestarts(t *testing.T) {
 				c.crash(s)
 				c.wantValid("after new users and a crash", token, s)
 
-				c.stop(s)
+				s.Shutdown(t)
 				harness.Must(t, s.Launch())
 				c.wantValid("after a restart", token, s)
 			}
@@ -143,11 +143,11 @@ func TestIdleTokenEndsDespiteRestarts(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3, shortTTLFlag)
 	m2, m3 := c.Members[1], c.Members[2]
-	c.stop(m3)
+	m3.Shutdown(t)
 	idle := c.login("root")
 	for range 2 {
 		time.Sleep(beyondTTL / 2)
-		c.stop(m2)
+		m2.Shutdown(t)
 		m2.Restart(t)
 	}
 	// This member applies the login only now.
@@ -182,7 +182,7 @@ func TestRevokedTokenDoesNotComeBack(t *testing.T) {
 	for what, revoke := range revocations {
 		token := c.login("app")
 		c.flush(m3, token)
-		c.stop(m3)
+		m3.Shutdown(t)
 		revoke(c.login("root"))
 		harness.Must(t, m3.Launch())
 		c.wantInvalid("after "+what, token, m3, c.Members[0], c.Members[1])
@@ -196,7 +196,7 @@ func TestTokensReachAMemberThatGetsASnapshot(t *testing.T) {
 	c.addUser(c.login("root"), "app")
 	revoked := c.login("app")
 	c.flush(m3, revoked)
-	c.stop(m3)
+	m3.Shutdown(t)
 	tokens := make([]string, harness.Size(1500, 100_000))
 	auth, ctx := pb.NewAuthClient(c.dial(m1)), t.Context()
 	var logins sync.WaitGroup
@@ -241,7 +241,7 @@ func TestRestoreEndsLogins(t *testing.T) {
 	c.flush(s, token)
 	snapshot := filepath.Join(harness.TempDir(t), "snapshot")
 	s.Etcdctl("--user=root:"+password, "snapshot", "save", snapshot).Expect(t, 0, "")
-	c.stop(s)
+	s.Shutdown(t)
 	harness.Must(t, os.RemoveAll(s.DataDir))
 	harness.Run(t, s.Binary, "snapshot", "restore", snapshot, "--data-dir", s.DataDir, "--name", s.Name,
 		"--initial-cluster", c.Initial(), "--initial-advertise-peer-urls", s.PeerURL).Expect(t, 0, "")

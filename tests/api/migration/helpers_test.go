@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -73,16 +72,12 @@ func requireKeys(t *testing.T, s *harness.Server, want int) {
 	}
 }
 
-func stop(t *testing.T, s *harness.Server) {
-	t.Helper()
-	_, _ = s.Stop(syscall.SIGTERM, harness.Patience())
-	s.Kill()
-}
-
-// switchTo stops the member and starts the binary on its directory.
+// switchTo stops the member if it runs, and starts the binary on its directory.
 func switchTo(t *testing.T, s *harness.Server, binary string) {
 	t.Helper()
-	stop(t, s)
+	if s.Alive() {
+		s.Shutdown(t)
+	}
 	s.SetBinary(binary)
 	s.Restart(t)
 }

@@ -181,7 +181,7 @@ func TestContradictionStopsTheImport(t *testing.T) {
 	snapshots := strings.Count(s.Log(), "saved snapshot")
 	fill(t, s, 0, 20, 1, 10)
 	harness.Await(t, "a snapshot", func() bool { return strings.Count(s.Log(), "saved snapshot") > snapshots+1 })
-	stop(t, s)
+	s.Shutdown(t)
 
 	s.SetBinary(harness.Chorad(t))
 	requireRefusal(t, s, fmt.Sprintf("%x is a voter in the member table, but a learner in Raft's.*etcdctl member remove", id))
@@ -260,7 +260,7 @@ func TestRefusedLearnerSurvivesARestart(t *testing.T) {
 	harness.Must(t, cluster.Run())
 	second, id := addAsSecondLearner(t, cluster, etcd)
 	// The new member could otherwise take its list from chorad, which lacks it so far.
-	stop(t, s)
+	s.Shutdown(t)
 	harness.Must(t, second.Launch())
 	second.AwaitLog(t, "starting local member")
 	s.Restart(t)

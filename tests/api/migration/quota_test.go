@@ -57,7 +57,7 @@ func TestTakeoverAndRestoreNameTheQuota(t *testing.T) {
 		t.Fatal(doctor(t, s))
 	}
 
-	stop(t, s)
+	s.Shutdown(t)
 	s.SetBinary(harness.Chorad(t))
 	requireRefusal(t, s, namedFlag)
 	switchTo(t, s, harness.Tool(t, "etcd"))
@@ -185,7 +185,7 @@ func TestFollowerAcceptsLargeSnapshot(t *testing.T) {
 		Args: []string{quotaFlag, "--snapshot-count=5", "--snapshot-catchup-entries=1"}}, etcd, etcd, etcd)
 	other, s := cluster.Members[0], cluster.Members[2]
 	switchTo(t, s, harness.Chorad(t))
-	stop(t, s)
+	s.Shutdown(t)
 	fill(t, other, 0, pods, 40, podBytes)
 	// A restart drops the entries that the leader may have queued for the stopped member.
 	rest := harness.Cluster{Members: cluster.Others(s)}

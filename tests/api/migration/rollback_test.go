@@ -25,11 +25,11 @@ func copyOver(t *testing.T, from, to string) {
 func tryAndRollBack(t *testing.T, s *harness.Server, keys int) {
 	t.Helper()
 	etcd, backup := s.Binary, harness.TempDir(t)
-	stop(t, s)
+	s.Shutdown(t)
 	copyOver(t, s.DataDir, backup)
 	switchTo(t, s, harness.Chorad(t))
 	fill(t, s, 1000, 1000+keys, 1, 10)
-	stop(t, s)
+	s.Shutdown(t)
 	copyOver(t, backup, s.DataDir)
 	switchTo(t, s, etcd)
 }
@@ -48,7 +48,7 @@ func TestSecondMigrationTakesEtcdsData(t *testing.T) {
 			tryAndRollBack(t, s, trialKeys)
 			fill(t, s, 10, 30, 1, 10)
 			want := allKeys(t, s)
-			stop(t, s)
+			s.Shutdown(t)
 
 			// No command takes the trial's store for the current data.
 			chorad, out := harness.Chorad(t), filepath.Join(harness.TempDir(t), "out")
@@ -137,7 +137,7 @@ func TestExportAfterMigrationFromOldEtcd(t *testing.T) {
 	fill(t, s, 0, 10, 1, 10)
 	switchTo(t, s, harness.Chorad(t))
 	s.AwaitLog(t, "updated storage version")
-	stop(t, s)
+	s.Shutdown(t)
 	exported := filepath.Join(harness.TempDir(t), "exported")
 	harness.Run(t, harness.Chorad(t), "export", "--data-dir", s.DataDir, "--to", exported).Expect(t, 0, "")
 	s.DataDir = exported
@@ -168,11 +168,11 @@ func TestRollbackWithoutAStartOfEtcd(t *testing.T) {
 	t.Parallel()
 	s, backup := harness.Start(t, etcdOptions(t)), harness.TempDir(t)
 	fill(t, s, 0, 10, 10, 10)
-	stop(t, s)
+	s.Shutdown(t)
 	copyOver(t, s.DataDir, backup)
 	switchTo(t, s, harness.Chorad(t))
 	fill(t, s, 10, 20, 10, 10)
-	stop(t, s)
+	s.Shutdown(t)
 	copyOver(t, backup, s.DataDir)
 	requireRefusal(t, s, "rolled back to etcd's files, move member/kv out")
 	harness.Must(t, os.Rename(filepath.Join(s.DataDir, "member/kv"), filepath.Join(backup, "kv")))

@@ -64,17 +64,17 @@ func TestStaleDatabaseIsRefusedAndRenamed(t *testing.T) {
 	s := takeOver(t)
 	s.AwaitLog(t, "a copy of it is not a backup")
 	requireCommandsRefuse(t, database(s))
-	stop(t, s)
+	s.Shutdown(t)
 	requireCommandsRefuse(t, database(s))
 
 	// After a return to etcd, its database is the current one again.
 	switchTo(t, s, harness.Tool(t, "etcd"))
 	requireKeys(t, s, 20)
-	stop(t, s)
+	s.Shutdown(t)
 	harness.Run(t, harness.Chorad(t), "snapshot", "status", database(s)).Expect(t, 0, ", 20, ")
 
 	outgrow(t, s)
-	stop(t, s)
+	s.Shutdown(t)
 	requireCommandsRefuse(t, database(s)+".stale")
 	harness.Run(t, harness.Tool(t, "etcdutl"), "defrag", "--data-dir", s.DataDir).Expect(t, 1, "")
 	s.SetBinary(harness.Tool(t, "etcd"))
@@ -102,7 +102,7 @@ func TestDatabaseIsHiddenAfterAMinute(t *testing.T) {
 	}
 	requireCommandsRefuse(t, hidden)
 	switchTo(t, s, harness.Chorad(t))
-	stop(t, s)
+	s.Shutdown(t)
 	harness.Must(t, os.Rename(hidden, database(s)))
 	switchTo(t, s, harness.Tool(t, "etcd"))
 	requireKeys(t, s, 20)
@@ -112,14 +112,14 @@ func TestHiddenDatabaseRebuildsAndIsRetired(t *testing.T) {
 	t.Parallel()
 	s := takeOver(t)
 	hidden := database(s) + ".frozen"
-	stop(t, s)
+	s.Shutdown(t)
 	harness.Must(t, os.Rename(database(s), hidden))
 	harness.Must(t, os.RemoveAll(filepath.Join(s.DataDir, "member/kv")))
 	s.Restart(t)
 	requireKeys(t, s, 20)
 
 	// etcd rebuilds its database from the WAL, beside the hidden one.
-	stop(t, s)
+	s.Shutdown(t)
 	harness.Must(t, os.Rename(database(s), hidden))
 	switchTo(t, s, harness.Tool(t, "etcd"))
 	s.SetArgs("--snapshot-count=100")
@@ -140,7 +140,7 @@ func TestEarlierImportIsRenamedAtStartup(t *testing.T) {
 	readme, kept := filepath.Join(s.DataDir, "README.chorad"), filepath.Join(harness.TempDir(t), "readme")
 	copyFile(t, readme, kept)
 	outgrow(t, s)
-	stop(t, s)
+	s.Shutdown(t)
 	copyFile(t, kept, readme)
 	harness.Must(t, os.RemoveAll(filepath.Join(s.DataDir, "member/imported")))
 	harness.Must(t, os.Rename(database(s)+".stale", database(s)))
@@ -156,7 +156,7 @@ func TestCopiedSnapshotStopsStartup(t *testing.T) {
 	t.Parallel()
 	s := takeOver(t)
 	snapshot := save(t, s)
-	stop(t, s)
+	s.Shutdown(t)
 	kept := filepath.Join(harness.TempDir(t), "db")
 	copyFile(t, database(s), kept)
 	copyFile(t, snapshot, database(s))
@@ -168,7 +168,7 @@ func TestCopiedSnapshotStopsStartup(t *testing.T) {
 	// The copy also survives the snapshot records of a running member.
 	copyFile(t, snapshot, database(s))
 	fill(t, s, 30, 60, 1, 10)
-	stop(t, s)
+	s.Shutdown(t)
 	requireRefusal(t, s, foreign)
 
 	// A copy of etcd's database file has no checksum, but is older than the store.
@@ -204,7 +204,7 @@ func TestEmptyDatabaseIsNotRestored(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	restore(t, harness.Chorad(t), save(t, s))
-	stop(t, s)
+	s.Shutdown(t)
 	harness.Must(t, os.MkdirAll(filepath.Dir(database(s)), 0o700))
 	harness.Run(t, harness.Tool(t, "etcdctl-3.4"), "defrag", "--data-dir", s.DataDir).Expect(t, 0, "")
 	backup := filepath.Join(harness.TempDir(t), "db")

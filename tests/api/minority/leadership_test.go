@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -59,12 +58,6 @@ func transferees(log string) (ids []string) {
 	return ids
 }
 
-func stop(t *testing.T, s *harness.Server) {
-	t.Helper()
-	_, err := s.Stop(syscall.SIGTERM, harness.Patience())
-	harness.Must(t, err)
-}
-
 func startWithPriority(t *testing.T, s *harness.Server, priority int) {
 	t.Helper()
 	s.AddArgs(fmt.Sprint("--leader-priority=", priority))
@@ -87,7 +80,7 @@ func TestUndialedMemberReceivesNoLeadership(t *testing.T) {
 			})
 			harness.Must(t, cluster.Run())
 			undialedID := idOf(t, undialed)
-			stop(t, undialed)
+			undialed.Shutdown(t)
 			first := awaitLeader(t, others...)
 			second := others[1-slices.Index(others, first)]
 			secondID := idOf(t, second)
@@ -100,7 +93,7 @@ func TestUndialedMemberReceivesNoLeadership(t *testing.T) {
 					return strings.Contains(first.Log(), "not every voter can dial a member")
 				})
 			}
-			stop(t, second)
+			second.Shutdown(t)
 			// While `second` is down, both other members have been dialed equally often. The
 			// writes outlast the five election timeouts after which leadership would move.
 			for end := time.Now().Add(8 * time.Second); !blocksLeader && time.Now().Before(end); {
@@ -109,7 +102,7 @@ func TestUndialedMemberReceivesNoLeadership(t *testing.T) {
 			startWithPriority(t, second, 5)
 			// The undialed member can still win an election.
 			if awaitLeader(t, second, undialed) == second && blocksLeader {
-				stop(t, second)
+				second.Shutdown(t)
 			}
 			if slices.Contains(transferees(first.Log()[before:]+second.Log()), undialedID) {
 				t.Fatal("leadership was transferred to the member that cannot be dialed")
@@ -141,7 +134,7 @@ func TestCrashingLeaderWaitsLonger(t *testing.T) {
 	witness := others[1-slices.Index(others, interim)]
 	interimID := idOf(t, interim)
 	restart := func(s *harness.Server, priority int) {
-		stop(t, s)
+		s.Shutdown(t)
 		startWithPriority(t, s, priority)
 		harness.Await(t, s.Name+" has rejoined", func() bool { return put(t, s) == nil })
 	}

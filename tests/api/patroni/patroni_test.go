@@ -44,20 +44,13 @@ func awaitHealthy(hosts []*host) {
 	})
 }
 
-func stop(h *host) {
-	h.T.Helper()
-	if !h.Member.Stop(harness.Patience()) {
-		h.T.Fatalf("%s did not stop", h.Name)
-	}
-}
-
 // upgrade follows docs/upgrade.md from this version to itself. Release 0.3.0 cannot be the start,
 // because Patroni needs special settings for it.
 func upgrade(primary *node, hosts []*host) {
 	etcdctl(hosts[0], "snapshot", "save", filepath.Join(harness.Memory(primary.t), "before-upgrade.db")).
 		Expect(primary.t, 0, "")
 	for _, h := range hosts {
-		stop(h)
+		harness.ShutdownManaged(h)
 		h.Restart()
 		awaitHealthy(hosts)
 	}
@@ -93,7 +86,7 @@ func replace(primary *node, hosts []*host) {
 		other := hosts[(i+1)%len(hosts)]
 		other.Run("remove", old.Name)
 		primary.requireRenewals(2, "after the removal of "+old.Name)
-		stop(old)
+		harness.ShutdownManaged(old)
 		hosts[i] = harness.NewManagedHost(old.T, old.Name)
 		hosts[i].Address = old.Address
 		hosts[i].Run("join", other.Invite(old.Name))

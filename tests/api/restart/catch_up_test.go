@@ -77,8 +77,7 @@ func outdated(t *testing.T) (*harness.Server, []*harness.Server) {
 	cluster := harness.StartCluster(t, harness.Options{Args: []string{"--bcrypt-cost=4"}}, "", "", "")
 	s, others := cluster.Members[0], cluster.Members[1:]
 	put(t, s, "old")
-	_, err := s.Stop(syscall.SIGTERM, harness.Patience())
-	harness.Must(t, err)
+	s.Shutdown(t)
 	put(t, others[0], "new")
 	return s, others
 }
@@ -184,8 +183,7 @@ func TestShutdownEndsWaitingCalls(t *testing.T) {
 	})
 	clients.Go(func() { post(t, console+"/console/v1/tree", "{}") })
 	requireWaiting(t, conn)
-	_, err := s.Stop(syscall.SIGTERM, harness.Patience())
-	harness.Must(t, err)
+	s.Shutdown(t)
 }
 
 // requireLocalCalls makes the calls that need no quorum.

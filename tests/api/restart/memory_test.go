@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -63,12 +62,6 @@ func requireRewritten(t *testing.T, s *harness.Server, n int) {
 	}
 }
 
-func stop(t *testing.T, s *harness.Server) {
-	t.Helper()
-	_, err := s.Stop(syscall.SIGTERM, harness.Patience())
-	harness.Must(t, err)
-}
-
 func restartWithinLimit(t *testing.T, n int) {
 	s := harness.Start(t, harness.Options{DataDir: filepath.Join(harness.Disk(t), "data")})
 	running := rewrite(t, 0, n, s)
@@ -79,7 +72,7 @@ func restartWithinLimit(t *testing.T, n int) {
 		end  func()
 	}{
 		{"a kill", s.Kill},
-		{"a clean stop", func() { stop(t, s) }},
+		{"a clean stop", func() { s.Shutdown(t) }},
 		{"the loss of the store, with --force-new-cluster", func() {
 			s.Kill()
 			harness.Must(t, os.RemoveAll(filepath.Join(s.DataDir, "member", "kv")))
@@ -122,7 +115,7 @@ func TestClusterRestartsWithinMemoryLimit(t *testing.T) {
 	lagging, others := cluster.Members[2], cluster.Members[:2]
 	running := rewrite(t, 0, puts, cluster.Members...)
 	requireRewritten(t, lagging, puts)
-	stop(t, lagging)
+	lagging.Shutdown(t)
 	put(t, others[0], "after an election")
 	rewrite(t, puts, puts+missed, others...)
 	kill(others)
@@ -149,7 +142,7 @@ func TestFollowerCatchesUpWithinMemoryLimit(t *testing.T) {
 	lagging.DataDir = filepath.Join(harness.Disk(t), "data")
 	harness.Must(t, cluster.Run())
 	running := rewrite(t, 0, before, lagging)
-	stop(t, lagging)
+	lagging.Shutdown(t)
 	put(t, others[0], "after an election")
 	rewrite(t, before, before+missed, others...)
 	status, err := pb.NewMaintenanceClient(connect(t, others[0])).Status(patient(t), &pb.StatusRequest{})

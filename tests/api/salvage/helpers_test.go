@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -65,11 +64,6 @@ func requireKeys(t *testing.T, s *harness.Server, count, revision int) {
 	if got.Count != count || got.Header.Revision != revision {
 		t.Fatalf("want %d keys at revision %d, got %+v", count, revision, got)
 	}
-}
-
-func stop(t *testing.T, s *harness.Server) {
-	t.Helper()
-	_, _ = s.Stop(syscall.SIGTERM, harness.Patience())
 }
 
 func chorad(t *testing.T, args ...string) harness.Result {

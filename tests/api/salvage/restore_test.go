@@ -57,7 +57,7 @@ func TestSources(t *testing.T) {
 	for _, source := range []string{s.DataDir, file} {
 		restore(t, source, harness.New(t, harness.Options{})).Expect(t, 1, "in use.*etcdctl snapshot save")
 	}
-	stop(t, s)
+	s.Shutdown(t)
 	hash := chorad(t, "hashkv", s.DataDir).Expect(t, 0, "")
 	harness.Must(t, os.Remove(file+"-lock"))
 	harness.Must(t, os.Remove(filepath.Join(s.DataDir, "member/kv/lock")))
@@ -87,7 +87,7 @@ func TestEntriesAfterTheDatabase(t *testing.T) {
 	s := harness.Start(t, harness.Options{Args: []string{"--snapshot-count=20"}})
 	file, wal := filepath.Join(s.DataDir, database), filepath.Join(s.DataDir, "member/wal")
 	fill(t, s, 0, 10, 100)
-	stop(t, s)
+	s.Shutdown(t)
 	old := read(t, file)
 	s.Restart(t)
 	fill(t, s, 10, 70, 100)
@@ -106,7 +106,7 @@ func TestEntriesAfterTheDatabase(t *testing.T) {
 	t.Log("another cluster's WAL is not applied")
 	other := harness.Start(t, harness.Options{})
 	fill(t, other, 100, 130, 100)
-	stop(t, other)
+	other.Shutdown(t)
 	harness.Must(t, os.RemoveAll(wal))
 	harness.Must(t, os.Rename(filepath.Join(other.DataDir, "member/wal"), wal))
 	requireRestored(t, s.DataDir, 10, "belongs to another database")
@@ -136,8 +136,8 @@ func TestLearnerAsSource(t *testing.T) {
 	harness.Await(t, "the learner to catch up", func() bool {
 		return strings.Contains(learner.Etcdctl("get", "key4", "--consistency=s").Stdout, "key4")
 	})
-	stop(t, learner)
-	stop(t, voter)
+	learner.Shutdown(t)
+	voter.Shutdown(t)
 	const others = "Other members may have later writes"
 	restore(t, learner.DataDir, harness.New(t, harness.Options{})).Expect(t, 0, others)
 	if out := restore(t, voter.DataDir, harness.New(t, harness.Options{})).Expect(t, 0, ""); strings.Contains(out, others) {
@@ -159,7 +159,7 @@ func TestThreeMembersFromOneDatabase(t *testing.T) {
 	} {
 		call(t, s, request[0], request[1], &struct{}{})
 	}
-	stop(t, s)
+	s.Shutdown(t)
 	source := save(t, read(t, filepath.Join(s.DataDir, database)))
 
 	cluster := harness.NewCluster(t, harness.Options{}, "", "", "")
@@ -184,7 +184,7 @@ func TestDamagedDatabase(t *testing.T) {
 	s := harness.Start(t, harness.Options{})
 	fill(t, s, 0, 20, 300)
 	fill(t, s, 20, 23, 6000)
-	stop(t, s)
+	s.Shutdown(t)
 	hash := chorad(t, "hashkv", s.DataDir).Expect(t, 0, "")
 	file := filepath.Join(s.DataDir, database)
 	sound := read(t, file)

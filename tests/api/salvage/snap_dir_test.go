@@ -12,7 +12,7 @@ import (
 func TestEtcdDatabaseIsMissing(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
-	stop(t, s)
+	s.Shutdown(t)
 	snap := filepath.Join(s.DataDir, "member/snap")
 	if text := string(read(t, snap+"/README")); !strings.Contains(text, command) {
 		t.Fatalf("the README does not name the command: %s", text)
@@ -25,7 +25,7 @@ func TestEtcdDatabaseIsMissing(t *testing.T) {
 	harness.Must(t, os.RemoveAll(snap))
 	s.Restart(t)
 	s.AwaitLog(t, "member/snap has been removed")
-	stop(t, s)
+	s.Shutdown(t)
 	harness.Must(t, os.Remove(snap+"/README"))
 	harness.WriteFile(t, snap+"/README.tmp/file", "", 0o600)
 	s.Restart(t)
@@ -36,7 +36,7 @@ func TestSnapDirRemoved(t *testing.T) {
 	t.Parallel()
 	s := harness.StartCluster(t, harness.Options{}, "", "", "").Members[0]
 	fill(t, s, 0, 5, 100)
-	stop(t, s)
+	s.Shutdown(t)
 	snap := filepath.Join(s.DataDir, "member/snap")
 	harness.Must(t, os.RemoveAll(snap))
 	for range 2 {
@@ -44,7 +44,7 @@ func TestSnapDirRemoved(t *testing.T) {
 	}
 	harness.Must(t, os.Mkdir(snap, 0o700))
 	s.Restart(t)
-	stop(t, s)
+	s.Shutdown(t)
 
 	t.Log("a copy of an earlier release's directory may lack the empty member/snap")
 	harness.Must(t, os.RemoveAll(snap))
@@ -57,7 +57,7 @@ func TestNewerDatabaseInSnapDir(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	fill(t, s, 0, 5, 100)
-	stop(t, s)
+	s.Shutdown(t)
 	old := harness.TempDir(t)
 	harness.WriteFile(t, filepath.Join(old, database), string(read(t, filepath.Join(s.DataDir, database))), 0o600)
 	s.Restart(t)

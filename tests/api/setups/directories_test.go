@@ -34,7 +34,7 @@ func TestUnlistableParent(t *testing.T) {
 	s.Etcdctl("put", "key", "kept").Expect(t, 0, "OK")
 	s.Etcdctl("snapshot", "save", in("snapshot")).Expect(t, 0, "")
 	chorad("backup", "now", "--endpoints", s.ClientURL)
-	stop(t, s)
+	s.Shutdown(t)
 	chorad("check", "--data-dir", in("data"), "--wal-dir", in("wal"))
 	chorad("export", "--data-dir", in("data"), "--wal-dir", in("wal"), "--to", in("exported"))
 	chorad("certs", "--out", in("certs"))

@@ -28,12 +28,6 @@ func inOwnNetwork(t *testing.T, setup string) bool {
 	return false
 }
 
-func stop(t *testing.T, s *harness.Server) {
-	t.Helper()
-	_, err := s.Stop(os.Interrupt, harness.Patience())
-	harness.Must(t, err)
-}
-
 // fetch returns the response's body, or "" if there is none. A request body makes it a POST.
 func fetch(s *harness.Server, path, body string) string {
 	client := s.HTTP(harness.Patience())

@@ -57,7 +57,7 @@ func TestDifferingPeerURLIsOnlyAdvice(t *testing.T) {
 	}
 	s := harness.Start(t, harness.Options{})
 	for _, host := range []string{"127.0.0.2", "no-such-name"} {
-		stop(t, s)
+		s.Shutdown(t)
 		harness.Must(t, os.Remove(s.LogPath))
 		s.SetArgs("--initial-advertise-peer-urls", strings.Replace(s.PeerURL, "127.0.0.1", host, 1))
 		s.Restart(t)
@@ -74,7 +74,7 @@ func TestRejoinUnderAnotherSpelling(t *testing.T) {
 	c := harness.StartCluster(t, harness.Options{Args: []string{"--auto-rejoin"}}, "", "", "")
 	lost := c.Members[2]
 	lost.Etcdctl("put", "key", "kept").Expect(t, 0, "OK")
-	stop(t, lost)
+	lost.Shutdown(t)
 	harness.Must(t, os.RemoveAll(lost.DataDir))
 	lost.AddArgs("--initial-advertise-peer-urls", strings.Replace(lost.PeerURL, "127.0.0.1", "[::ffff:7f00:1]", 1))
 	lost.Restart(t)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -34,20 +33,14 @@ func put(t *testing.T, s *harness.Server) *pb.ResponseHeader {
 	return response.Header
 }
 
-func stop(t *testing.T, s *harness.Server) {
-	t.Helper()
-	_, err := s.Stop(syscall.SIGTERM, harness.Patience())
-	harness.Must(t, err)
-}
-
 // advance holds two elections, stops the member, and returns the last header that a client saw.
 func advance(t *testing.T, s *harness.Server) *pb.ResponseHeader {
 	t.Helper()
 	for range 2 {
-		stop(t, s)
+		s.Shutdown(t)
 		s.Restart(t)
 	}
-	defer stop(t, s)
+	defer s.Shutdown(t)
 	return put(t, s)
 }
 
@@ -69,7 +62,7 @@ func saveSnapshot(t *testing.T, s *harness.Server) string {
 func copyDataDir(t *testing.T, s *harness.Server) string {
 	t.Helper()
 	put(t, s)
-	stop(t, s)
+	s.Shutdown(t)
 	path := filepath.Join(harness.Memory(t), "copy")
 	harness.Must(t, os.CopyFS(path, os.DirFS(s.DataDir)))
 	s.Restart(t)
@@ -140,7 +133,7 @@ func TestRestoreWithClockBehindSource(t *testing.T) {
 		s.Restart(t)
 	}
 	snapshot := saveSnapshot(t, s)
-	stop(t, s)
+	s.Shutdown(t)
 	restoreAndStart(snapshot, termOfYear2255)
 
 	future := saveSnapshot(t, s)
@@ -153,7 +146,7 @@ func TestRestoreWithClockBehindSource(t *testing.T) {
 	s.AwaitLog(t, "the clock is behind")
 
 	// A term that new members would refuse is not carried over.
-	stop(t, s)
+	s.Shutdown(t)
 	restoreAndStart(snapshot, 1<<62)
 	if term := put(t, s).RaftTerm; term >= 1<<40 {
 		t.Errorf("the restored member has term %d", term)

@@ -81,13 +81,6 @@ func awaitExit(t *testing.T, s *harness.Server, text string) {
 	}
 }
 
-// stop shuts a member down, so that its directory has everything that it has applied.
-func stop(t *testing.T, s *harness.Server) {
-	t.Helper()
-	_, err := s.Stop(os.Interrupt, harness.Patience())
-	harness.Must(t, err)
-}
-
 func empty(t *testing.T, s *harness.Server) {
 	t.Helper()
 	s.Kill()

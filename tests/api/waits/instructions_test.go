@@ -13,7 +13,7 @@ import (
 // copyStopped stops the member, and returns a server with a copy of its data and other ports.
 func copyStopped(t *testing.T, original *harness.Server, options harness.Options) *harness.Server {
 	t.Helper()
-	stop(t, original)
+	original.Shutdown(t)
 	copied := harness.New(t, options)
 	harness.Must(t, os.CopyFS(filepath.Join(copied.DataDir, "member"), os.DirFS(filepath.Join(original.DataDir, "member"))))
 	return copied
@@ -63,7 +63,7 @@ func identityHas(t *testing.T, s *harness.Server, pattern string) bool {
 // restartWithForce leaves a spent --force-new-cluster in the member's settings.
 func restartWithForce(t *testing.T, s *harness.Server) {
 	t.Helper()
-	stop(t, s)
+	s.Shutdown(t)
 	s.AddArgs("--force-new-cluster")
 	launch(t, s)
 	put(t, s, "restarted")
@@ -131,7 +131,7 @@ func takeOverStale(t *testing.T, instruct func(*harness.Server)) []*harness.Serv
 	for _, s := range cluster.Members {
 		harness.Await(t, "the history is saved", func() bool { return identityHas(t, s, "history=[1-9a-f]") })
 	}
-	stop(t, stale)
+	stale.Shutdown(t)
 	put(t, others[0], "missed")
 	cluster.Kill()
 	instruct(stale)

@@ -59,7 +59,7 @@ func growByOne(t *testing.T) (first, second *harness.Server, id uint64) {
 		identity, _ := os.ReadFile(filepath.Join(second.DataDir, "member/wal/identity"))
 		return regexp.MustCompile(" history=[1-9a-f]").Match(identity)
 	})
-	stop(t, second)
+	second.Shutdown(t)
 	return first, second, id
 }
 
