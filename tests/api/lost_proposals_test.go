@@ -2,8 +2,6 @@ package api
 
 import (
 	"context"
-	"io"
-	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,55 +10,12 @@ import (
 	"chorad.tests/api/harness"
 )
 
-// lossyProxy forwards connections to a member's peer port. While `losing` is set, it
-// discards each large message of that member, and then resets the connection.
-type lossyProxy struct {
-	losing atomic.Bool
-	resets atomic.Int64
-}
-
-func (p *lossyProxy) carry(near net.Conn, target string) {
-	defer near.Close()
-	far, err := net.Dial("tcp", target)
-	if err != nil {
-		return
-	}
-	defer far.Close()
-	go func() {
-		_, _ = io.Copy(far, near)
-		far.Close()
-	}()
-	for chunk := make([]byte, 64<<10); err == nil; {
-		var n int
-		if n, err = far.Read(chunk); p.losing.Load() && n > 4096 {
-			_, _ = io.CopyN(io.Discard, far, 4<<20)
-			p.losing.Store(false)
-			p.resets.Add(1)
-			return
-		}
-		if err == nil {
-			_, err = near.Write(chunk[:n])
-		}
-	}
-}
-
 func TestLostProposalsDoNotBlockWrites(t *testing.T) {
 	t.Parallel()
 	// A request then times out after 15 s.
 	cluster := harness.NewCluster(t, harness.Options{Args: []string{"--election-timeout=5000"}}, three...)
-	member, hidden := cluster.Members[2], harness.FreeAddress(t)
-	listener, err := harness.Listen(strings.TrimPrefix(member.PeerURL, "http://"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	var proxy lossyProxy
-	go func() {
-		for near, err := listener.Accept(); err == nil; near, err = listener.Accept() {
-			go proxy.carry(near, hidden)
-		}
-	}()
-	member.AddArgs("--listen-peer-urls", "http://"+hidden)
+	member := cluster.Members[2]
+	losing := member.LossyPeerPort()
 	if err := cluster.Run(); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +24,7 @@ func TestLostProposalsDoNotBlockWrites(t *testing.T) {
 	lead(t, cluster, cluster.Members[0])
 	putOfSize(t, client, 1)
 
-	proxy.losing.Store(true)
+	losing.Store(true)
 	large, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var ended atomic.Int64
@@ -79,7 +34,7 @@ func TestLostProposalsDoNotBlockWrites(t *testing.T) {
 			ended.Add(1)
 		}()
 	}
-	if !harness.Eventually(harness.Patience(), func() bool { return proxy.resets.Load() > 0 }) {
+	if !harness.Eventually(harness.Patience(), func() bool { return !losing.Load() }) {
 		t.Fatal("the proxy lost no proposal")
 	}
 	// A linearizable read waits until the connection is back.

@@ -1,118 +1,19 @@
 package api
 
 import (
-	"fmt"
-	"io"
-	"net"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"chorad.tests/api/harness"
 )
 
-// peerProxy is a TCP proxy in front of one member's peer port. It keeps a
-// connection open and silent if the member was down when it was accepted.
-type peerProxy struct {
-	front, back string
-	delay       time.Duration // before it connects to the member
-	held        atomic.Int64  // stream requests that it will never forward
-	blocked     atomic.Uint64 // the ID of a member whose connections it closes
-
-	mu       sync.Mutex
-	listener net.Listener
-	conns    []net.Conn
-}
-
-// track closes the connection when the proxy stops.
-func (p *peerProxy) track(conn net.Conn) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.listener == nil {
-		conn.Close()
-		return
-	}
-	p.conns = append(p.conns, conn)
-}
-
-func (p *peerProxy) forward(client net.Conn) {
-	p.track(client)
-	time.Sleep(p.delay)
-	member, err := net.Dial("tcp", p.back)
-	if err != nil {
-		head := make([]byte, 64)
-		n, _ := client.Read(head)
-		if strings.Contains(string(head[:n]), "/raft/stream/") {
-			p.held.Add(1)
-		}
-		return
-	}
-	p.track(member)
-	if id := p.blocked.Load(); id != 0 {
-		head := make([]byte, 4096)
-		n, _ := client.Read(head)
-		if strings.Contains(string(head[:n]), fmt.Sprintf("X-Server-From: %x", id)) {
-			member.Close()
-		}
-		_, _ = member.Write(head[:n])
-	}
-	go func() { _, _ = io.Copy(member, client); member.Close() }()
-	_, _ = io.Copy(client, member)
-	client.Close()
-}
-
-func (p *peerProxy) start(t *testing.T) {
-	t.Helper()
-	listener, err := harness.Listen(p.front)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.mu.Lock()
-	p.listener = listener
-	p.mu.Unlock()
-	go func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go p.forward(client)
-		}
-	}()
-}
-
-func (p *peerProxy) stop() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.listener != nil {
-		p.listener.Close()
-	}
-	for _, conn := range p.conns {
-		conn.Close()
-	}
-	p.listener, p.conns = nil, nil
-}
-
 // proxiedCluster puts a proxy at each member's advertised peer URL. The
 // members are not started.
-func proxiedCluster(t *testing.T, delay time.Duration, args ...string) (
-	*harness.Cluster, []*peerProxy) {
+func proxiedCluster(t *testing.T, delay time.Duration, args ...string) (*harness.Cluster, []*harness.PeerProxy) {
 	t.Helper()
-	cluster := harness.NewCluster(t, harness.Options{Ready: 3 * harness.Patience()},
-		three...)
-	var proxies []*peerProxy
-	for _, s := range cluster.Members {
-		p := &peerProxy{front: strings.TrimPrefix(s.PeerURL, "http://"),
-			back:  fmt.Sprint("127.0.0.1:", harness.FreePorts(t, 1)[0]),
-			delay: delay}
-		s.SetArgs(append([]string{"--listen-peer-urls", "http://" + p.back}, args...)...)
-		p.start(t)
-		t.Cleanup(p.stop)
-		proxies = append(proxies, p)
-	}
-	return cluster, proxies
+	cluster := harness.NewCluster(t, harness.Options{Args: args, Ready: 3 * harness.Patience()}, three...)
+	return cluster, cluster.ProxyPeers(delay)
 }
 
 // awaitStreams waits until every member receives on two streams from each peer.
@@ -154,11 +55,11 @@ func TestProxyRestart(t *testing.T) {
 	awaitStreams(t, cluster)
 	for range 3 {
 		for _, p := range proxies {
-			p.stop()
+			p.Stop()
 		}
 		time.Sleep(200 * time.Millisecond)
 		for _, p := range proxies {
-			p.start(t)
+			p.Start(t)
 		}
 		awaitStreams(t, cluster)
 	}
@@ -176,7 +77,7 @@ func TestProxyHoldsConnections(t *testing.T) {
 	cluster, proxies := proxiedCluster(t, 0, "--raft-read-timeout", "1h")
 	for i, s := range cluster.Members {
 		if i == 2 && !harness.Eventually(harness.Patience(), func() bool {
-			return proxies[2].held.Load() >= 4
+			return proxies[2].Held.Load() >= 4
 		}) {
 			t.Fatal("the proxy received no stream requests")
 		}

@@ -1,38 +1,11 @@
 package api
 
 import (
-	"crypto/tls"
-	"io"
-	"net"
 	"strings"
 	"testing"
 
 	"chorad.tests/api/harness"
 )
-
-// terminateTLS forwards the TLS connections at `front` to `back` as plain text.
-func terminateTLS(t *testing.T, f *tlsFiles, front, back string) {
-	cert, err := tls.LoadX509KeyPair(f.path("m/peer.pem"), f.path("m/peer.key"))
-	requireNoError(t, err)
-	listener, err := tls.Listen("tcp", front, &tls.Config{Certificates: []tls.Certificate{cert}})
-	requireNoError(t, err)
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for {
-			peer, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer peer.Close()
-				if member, err := net.Dial("tcp", back); err == nil {
-					go func() { _, _ = io.Copy(member, peer); member.Close() }()
-					_, _ = io.Copy(peer, member)
-				}
-			}()
-		}
-	}()
-}
 
 func TestPeerSchemeMismatchFailsReadiness(t *testing.T) {
 	t.Parallel()
@@ -58,7 +31,7 @@ func TestPeerSchemeMismatchFailsReadiness(t *testing.T) {
 			t.Error("/livez fails, although a restart would not help")
 		}
 		if registered == "https" {
-			terminateTLS(t, f, address, back)
+			harness.TerminateTLS(t, address, back, f.path("m/peer.pem"), f.path("m/peer.key"))
 			awaitCondition(t, s, "ready behind a proxy", func() bool { return passesProbe(s, "/readyz") })
 		}
 		cluster.Kill()

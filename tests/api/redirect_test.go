@@ -26,19 +26,7 @@ import (
 func startWithPartition(t *testing.T, args ...string) (*harness.Cluster, func(on bool)) {
 	cluster, proxies := proxiedCluster(t, 0, args...)
 	mustCall(t)(nil, cluster.Run())
-	id := memberID(t, cluster.Members[0])
-	return cluster, func(on bool) {
-		for i, p := range proxies {
-			p.stop()
-			p.blocked.Store(0)
-			if on {
-				p.blocked.Store(id)
-			}
-			if !on || i > 0 {
-				p.start(t)
-			}
-		}
-	}
+	return cluster, harness.Partition(t, proxies, memberID(t, cluster.Members[0]))
 }
 
 // bareConn sends none of the Go client's metadata, like Python's etcd3.

@@ -6,12 +6,9 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 
@@ -46,39 +43,6 @@ func requireStandby(t *testing.T, s *harness.Server, reason string) {
 	}
 }
 
-// throttlePeerPort puts a proxy before the member's peer port. While the result is set, a
-// connection only trickles after its first 2 MiB.
-func throttlePeerPort(t *testing.T, s *harness.Server) *atomic.Bool {
-	t.Helper()
-	scheme, front, _ := strings.Cut(s.PeerURL, "://")
-	back := fmt.Sprint("127.0.0.1:", harness.FreePorts(t, 1)[0])
-	s.AddArgs("--listen-peer-urls", scheme+"://"+back)
-	listener, err := harness.Listen(front)
-	mustCall(t)(listener, err)
-	throttled := new(atomic.Bool)
-	t.Cleanup(func() { throttled.Store(false); listener.Close() })
-	forward := func(from net.Conn) {
-		defer from.Close()
-		to, err := net.Dial("tcp", back)
-		if err != nil {
-			return
-		}
-		defer to.Close()
-		go func() { _, _ = io.Copy(from, to); from.Close() }()
-		for _, err = io.CopyN(to, from, 2<<20); err == nil; _, err = io.CopyN(to, from, 20<<10) {
-			if throttled.Load() {
-				time.Sleep(200 * time.Millisecond)
-			}
-		}
-	}
-	go func() {
-		for from, err := listener.Accept(); err == nil; from, err = listener.Accept() {
-			go forward(from)
-		}
-	}()
-	return throttled
-}
-
 func TestRepairKeepsPortsOpen(t *testing.T) {
 	t.Parallel()
 	cluster := newSecured(t, "--bcrypt-cost=4")
@@ -89,7 +53,7 @@ func TestRepairKeepsPortsOpen(t *testing.T) {
 	}
 	victim.AddArgs("--listen-console-urls", urls[0], "--listen-metrics-urls", urls[1])
 	other.AddArgs("--listen-console-urls", urls[2])
-	throttled := throttlePeerPort(t, victim)
+	throttled := victim.ThrottlePeerPort()
 	cluster.start(t)
 	client := httpClient(t, other)
 	const size = 16 << 20

@@ -3,9 +3,6 @@ package api
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"strings"
 	"sync"
 	"syscall"
@@ -35,26 +32,17 @@ func TestFrozenSnapshotRecipientIsAbandoned(t *testing.T) {
 	overwrite()
 
 	learner := cluster.Join("")
-	listenURL := learner.PeerURL
-	forward := httputil.NewSingleHostReverseProxy(succeeds(url.Parse(listenURL)))
-	forward.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) {
-		w.WriteHeader(http.StatusBadGateway)
-	}
 	arrived := make(chan struct{})
 	announce := sync.OnceFunc(func() { close(arrived) })
-	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	cluster.FilterPeerRequests(learner, func(r *http.Request) bool {
 		if r.URL.Path != "/raft/snapshot" {
-			forward.ServeHTTP(w, r.WithContext(t.Context()))
-			return
+			return false
 		}
 		announce()
 		<-t.Context().Done()
-	}))
-	t.Cleanup(proxy.Close)
-	learner.PeerURL = proxy.URL
-	learner.Cluster = cluster.Initial()
-	learner.AddArgs("--listen-peer-urls", listenURL)
-	succeeds(client.MemberAddAsLearner(timeout(t), []string{proxy.URL}))
+		return true
+	})
+	succeeds(client.MemberAddAsLearner(timeout(t), []string{learner.PeerURL}))
 	mustCall(t)(nil, learner.Launch())
 	select {
 	case <-arrived:

@@ -44,7 +44,7 @@ func TestPeersRefuseClone(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Options{}, "", "", "")
 	original := c.Others(leaderOf(t, c))[0]
-	proxyWithoutHairpin(t, original)
+	original.RestartWithoutHairpin(status(original).Header.ID)
 	clone := copyOf(t, original)
 	harness.Must(t, clone.Launch())
 	clone.AwaitLog(t, copyLog)
@@ -58,7 +58,7 @@ func TestLeftoverForceOnAllMembersWithoutHairpin(t *testing.T) {
 	for _, s := range c.Members {
 		put(t, s, "before the flag")
 		s.AddArgs("--force-new-cluster")
-		proxyWithoutHairpin(t, s)
+		s.RestartWithoutHairpin(status(s).Header.ID)
 		put(t, s, "with the flag")
 	}
 	c.Kill()

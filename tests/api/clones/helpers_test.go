@@ -1,12 +1,9 @@
 package clones
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -92,44 +89,4 @@ func requireShutOut(t *testing.T, clone, member *harness.Server, key string) {
 		t.Error("the clone accepts a write")
 	}
 	harness.Run(t, "grep", "-rl", key, filepath.Join(clone.DataDir, "member")).Expect(t, 1, "")
-}
-
-// proxyWithoutHairpin serves the member's peer URL, but not to callers with the member's own ID.
-func proxyWithoutHairpin(t *testing.T, s *harness.Server) {
-	t.Helper()
-	backend := fmt.Sprintf("127.0.0.1:%d", harness.FreePorts(t, 1)[0])
-	own := fmt.Appendf(nil, "X-Server-From: %x\r\n", status(s).Header.ID)
-	s.Kill()
-	s.AddArgs("--listen-peer-urls", "http://"+backend)
-	listener, err := harness.Listen(strings.TrimPrefix(s.PeerURL, "http://"))
-	harness.Must(t, err)
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go forwardUnless(conn, backend, own)
-		}
-	}()
-	s.Restart(t)
-}
-
-func forwardUnless(conn net.Conn, backend string, header []byte) {
-	defer conn.Close()
-	head := make([]byte, 8192)
-	n, err := conn.Read(head)
-	if err != nil || bytes.Contains(head[:n], header) {
-		return
-	}
-	out, err := net.Dial("tcp", backend)
-	if err != nil {
-		return
-	}
-	go func() {
-		defer out.Close()
-		_, _ = io.Copy(out, io.MultiReader(bytes.NewReader(head[:n]), conn))
-	}()
-	_, _ = io.Copy(conn, out)
 }

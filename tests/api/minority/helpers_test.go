@@ -4,12 +4,6 @@ package minority
 
 import (
 	"context"
-	"io"
-	"log"
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"testing"
 	"time"
 
@@ -45,32 +39,4 @@ func statusOf(t *testing.T, s *harness.Server) (status *pb.StatusResponse) {
 		return err
 	})
 	return status
-}
-
-// proxyPeerPort registers a proxy as the member's peer URL. The proxy fails the requests
-// that `blocks` selects. Call it before the cluster knows the member.
-func proxyPeerPort(t *testing.T, cluster *harness.Cluster, s *harness.Server, blocks func(*http.Request) bool) {
-	target, err := url.Parse(s.PeerURL)
-	harness.Must(t, err)
-	forward := httputil.NewSingleHostReverseProxy(target)
-	forward.ErrorLog = log.New(io.Discard, "", 0)
-	forward.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) {
-		w.WriteHeader(http.StatusBadGateway)
-	}
-	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if blocks(r) {
-			panic(http.ErrAbortHandler)
-		}
-		forward.ServeHTTP(w, r.WithContext(t.Context()))
-	}))
-	t.Cleanup(proxy.Close)
-	s.AddArgs("--listen-peer-urls", s.PeerURL)
-	s.PeerURL = proxy.URL
-	if s.Existing {
-		s.Cluster = cluster.Initial()
-		return
-	}
-	for _, member := range cluster.Members {
-		member.Cluster = cluster.Initial()
-	}
 }

@@ -74,7 +74,7 @@ func TestUndialedMemberReceivesNoLeadership(t *testing.T) {
 			cluster := newCluster(t)
 			undialed, others := cluster.Members[0], cluster.Members[1:]
 			var blocked atomic.Pointer[string]
-			proxyPeerPort(t, cluster, undialed, func(r *http.Request) bool {
+			cluster.FilterPeerRequests(undialed, func(r *http.Request) bool {
 				id := blocked.Load()
 				return id != nil && (blocksLeader || r.Header.Get("X-Server-From") == *id)
 			})

@@ -34,7 +34,7 @@ func TestFailedSnapshotsBackOff(t *testing.T) {
 	learner := cluster.Join("")
 	var attempts atomic.Int64
 	var firstAttempt atomic.Pointer[time.Time]
-	proxyPeerPort(t, cluster, learner, func(r *http.Request) bool {
+	cluster.FilterPeerRequests(learner, func(r *http.Request) bool {
 		if r.URL.Path != "/raft/snapshot" {
 			return false
 		}

@@ -38,7 +38,7 @@ func (s *side) inject() (heal func()) {
 	case lostQuorum:
 		return s.kill(s.cluster.Others(s.target)...)
 	case cut:
-		return s.links.isolate(s.t, s.target, s.targetID)
+		return s.links.Isolate(s.t, s.target, s.targetID)
 	case freeze:
 		return s.freeze()
 	case catchUp, snapshot:

@@ -38,7 +38,7 @@ func (s *side) restartOnSlowLink() (heal func()) {
 			s.put("filler", "")
 		}
 	}
-	restoreSpeed := s.links.throttle(s.target, s.targetID, slowBytesPerSecond)
+	restoreSpeed := s.links.Throttle(s.target, s.targetID, slowBytesPerSecond)
 	harness.Must(s.t, s.target.Launch())
 	return func() {
 		defer restoreSpeed()

@@ -4,11 +4,9 @@ package outages
 // their timeouts are longer than a test.
 
 import (
-	"fmt"
 	"net"
 	"path/filepath"
 	"strings"
-	"testing"
 
 	"chorad.tests/api/harness"
 )
@@ -56,11 +54,9 @@ http {
 }
 `
 
-func freeAddress(t *testing.T) string { return fmt.Sprint("127.0.0.1:", harness.FreePortWith(t)) }
-
 // startProxy appends the path of the configuration to the arguments, and returns the address.
 func (s *side) startProxy(name, config string, args ...string) string {
-	address, dir := freeAddress(s.t), harness.TempDir(s.t)
+	address, dir := harness.FreeAddress(s.t), harness.TempDir(s.t)
 	config = strings.NewReplacer("LISTEN", address, "DIR", dir,
 		"TARGET", s.target.Endpoint, "WITNESS", s.witness.Endpoint).Replace(config)
 	program := harness.OldTool(s.t, name)

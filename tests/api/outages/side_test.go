@@ -23,7 +23,7 @@ type side struct {
 	cluster         *harness.Cluster
 	target, witness *harness.Server
 	targetID        uint64
-	links           *links           // only for a cut or a slow catch-up
+	links           *harness.Links   // only for a cut or a slow catch-up
 	control         *clientv3.Client // writes and compacts at the witness; not a probe
 	holders         []string         // the keys behind which the waiters queue
 	probes          probes
@@ -46,7 +46,7 @@ func startSide(t *testing.T, binary string, o outage) *side {
 		s.witness = s.target
 	}
 	if o.event == cut || o.event == catchUp || o.event == snapshot {
-		s.links = proxyLinks(t, s.cluster)
+		s.links = s.cluster.ProxyLinks()
 	}
 	harness.Must(t, s.cluster.Run())
 	s.control = s.dial(s.witness.Endpoint)

@@ -1,4 +1,4 @@
-package outages
+package harness
 
 // Cuts or slows the links between a member and its peers, without privileges.
 
@@ -6,20 +6,18 @@ import (
 	"fmt"
 	"net"
 	"regexp"
-	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"chorad.tests/api/harness"
 )
 
-// links are proxies at the members' advertised peer URLs. During a cut they hold the data and
+// Links are proxies at the members' advertised peer URLs. During a cut they hold the data and
 // close nothing, which is what TCP does when packets are dropped.
-type links struct{ cut atomic.Pointer[isolation] }
+type Links struct{ cut atomic.Pointer[isolation] }
 
 type isolation struct {
-	member *harness.Server
+	member *Server
 	id     string        // in hex
 	held   atomic.Bool   // whether a connection that the member has opened was recognized
 	healed chan struct{} // closed at the end
@@ -41,30 +39,16 @@ func (i *isolation) delay(bytes int) {
 // Every Raft request names its sender.
 var senderHeader = regexp.MustCompile(`X-Server-From: ([0-9a-f]+)\r`)
 
-// proxyLinks must be called before the members start.
-func proxyLinks(t *testing.T, cluster *harness.Cluster) *links {
-	l := &links{}
-	for _, member := range cluster.Members {
-		address := freeAddress(t)
-		member.AddArgs("--listen-peer-urls", "http://"+address)
-		listener, err := harness.Listen(strings.TrimPrefix(member.PeerURL, "http://"))
-		harness.Must(t, err)
-		t.Cleanup(func() { listener.Close() })
-		go func() {
-			for near, err := listener.Accept(); err == nil; near, err = listener.Accept() {
-				go l.forward(near, member, address)
-			}
-		}()
+// ProxyLinks must be called before the members start.
+func (c *Cluster) ProxyLinks() *Links {
+	l := &Links{}
+	for _, member := range c.Members {
+		member.proxyPeerPort(func(near, far net.Conn) { l.forward(near, far, member) })
 	}
 	return l
 }
 
-func (l *links) forward(near net.Conn, receiver *harness.Server, address string) {
-	far, err := net.Dial("tcp", address)
-	if err != nil {
-		near.Close()
-		return
-	}
+func (l *Links) forward(near, far net.Conn, receiver *Server) {
 	var sender atomic.Value
 	carry := func(to, from net.Conn) {
 		defer to.Close()
@@ -89,18 +73,23 @@ func (l *links) forward(near net.Conn, receiver *harness.Server, address string)
 			}
 		}
 	}
-	go carry(far, near)
+	// One direction may still hold data when the other ends.
+	var inbound sync.WaitGroup
+	inbound.Go(func() { carry(far, near) })
 	carry(near, far)
+	inbound.Wait()
 }
 
-func (l *links) throttle(member *harness.Server, id uint64, bytesPerSecond int) (heal func()) {
+// Throttle slows the connections to and from the member, which has this ID.
+func (l *Links) Throttle(member *Server, id uint64, bytesPerSecond int) (heal func()) {
 	cut := &isolation{member: member, id: fmt.Sprintf("%x", id), healed: make(chan struct{}), bytesPerSecond: bytesPerSecond}
 	l.cut.Store(cut)
 	return func() { close(cut.healed) }
 }
 
-func (l *links) isolate(t *testing.T, member *harness.Server, id uint64) (heal func()) {
-	heal = l.throttle(member, id, 0)
-	harness.Await(t, "a peer connection of "+member.Name, l.cut.Load().held.Load)
+// Isolate cuts the member off, and waits until a connection that it has opened is held.
+func (l *Links) Isolate(t testing.TB, member *Server, id uint64) (heal func()) {
+	heal = l.Throttle(member, id, 0)
+	Await(t, "a peer connection of "+member.Name, l.cut.Load().held.Load)
 	return heal
 }
