@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"chorad.tests/api/harness"
@@ -135,10 +134,8 @@ func TestAutoDefragThreshold(t *testing.T) {
 		if err := autoDefragFill(t, client, 16); err != nil {
 			t.Fatal(err)
 		}
-		// Only pages that have reached the file can become unused. Hash flushes.
-		if _, err := pb.NewMaintenanceClient(client.ActiveConnection()).Hash(timeout(t), &pb.HashRequest{}); err != nil {
-			t.Fatal(err)
-		}
+		// Only pages that have reached the file can become unused.
+		flushStore(t, client.ActiveConnection())
 		autoDefragFree(t, client)
 	}
 	awaitLogs(t, autoDefragFinished, above)

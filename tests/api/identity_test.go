@@ -54,27 +54,6 @@ func awaitLogs(t *testing.T, text string, members ...*harness.Server) {
 	}
 }
 
-// putOnce waits until the member has acknowledged the write.
-func putOnce(t *testing.T, s *harness.Server, key string) {
-	t.Helper()
-	client := httpClient(t, s)
-	var err error
-	if !harness.Eventually(harness.Patience(), func() bool {
-		_, err = client.Put(timeout(t), key, "yes")
-		return err == nil
-	}) {
-		t.Fatal(err)
-	}
-}
-
-// putDurably also waits until this member has synced the write, which it may acknowledge
-// as soon as two others have.
-func putDurably(t *testing.T, s *harness.Server, key string) {
-	t.Helper()
-	putOnce(t, s, key)
-	flushStore(t, httpClient(t, s).ActiveConnection())
-}
-
 func requireKey(t *testing.T, s *harness.Server, key string) {
 	t.Helper()
 	client := httpClient(t, s)

@@ -36,11 +36,9 @@ func TestOverloadFollowsQuorum(t *testing.T) {
 	for range 40 {
 		put(first, 1<<20)
 	}
-	// Hash flushes the store, so that a member's own backlog cannot explain a limit.
+	// After a flush, a member's own backlog cannot explain a limit.
 	for _, s := range cluster.Others(lagging) {
-		if _, err := pb.NewMaintenanceClient(overloadDial(t, s)).Hash(timeout(t), &pb.HashRequest{}); err != nil {
-			t.Fatal(err)
-		}
+		flushStore(t, overloadDial(t, s))
 	}
 	harness.Await(t, "the lagging follower limits its own clients", func() bool { return isLimited(lagging) })
 	harness.Await(t, "the quorum writes at the full rate", func() bool {

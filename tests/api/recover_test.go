@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"chorad.tests/api/harness"
@@ -89,12 +88,8 @@ func TestRecoverChoosesTheBestLog(t *testing.T) {
 	cluster := foundedCluster(t)
 	best := leader(t, cluster)
 	behind, lost := cluster.Others(best)[0], cluster.Others(best)[1]
-	putOnce(t, behind, "first")
-	// Reports take the members' names from the store. Hash flushes it.
-	maintenance := pb.NewMaintenanceClient(httpClient(t, behind).ActiveConnection())
-	if _, err := maintenance.Hash(timeout(t), &pb.HashRequest{}); err != nil {
-		t.Fatal(err)
-	}
+	// Reports take the members' names from the store.
+	putDurably(t, behind, "first")
 	recoverCommand(t, 1, "in use", "inspect", "--data-dir", best.DataDir)
 	behind.Kill()
 	putOnce(t, best, "acknowledged")

@@ -314,6 +314,14 @@ func TestRepairTwoOfThreeWithTLSAndAuth(t *testing.T) {
 	requireNoAlarm(t, cluster.Cluster)
 }
 
+// fillForIndexCheckpoint writes enough data for a shutdown to save an index checkpoint.
+func fillForIndexCheckpoint(t *testing.T, client *clientv3.Client) {
+	t.Helper()
+	for i := range 34 {
+		mustCall(t)(client.Put(timeout(t), fmt.Sprint("large", i), strings.Repeat("y", 1<<20)))
+	}
+}
+
 // Startup with an index checkpoint leaves this page to the background check. The etcd
 // member is not a source, and must tolerate the member that is being repaired.
 func TestRepairPageBesideEtcd(t *testing.T) {
@@ -324,9 +332,7 @@ func TestRepairPageBesideEtcd(t *testing.T) {
 	for i := range 50 {
 		mustCall(t)(client.Put(timeout(t), fmt.Sprint("small", i), strings.Repeat("x", 1000)))
 	}
-	for i := range 34 {
-		mustCall(t)(client.Put(timeout(t), fmt.Sprint("large", i), strings.Repeat("y", 1<<20)))
-	}
+	fillForIndexCheckpoint(t, client)
 	if !harness.Eventually(harness.Patience(), func() bool {
 		_, err := os.Stat(filepath.Join(victim.DataDir, "member/repair/peers"))
 		return err == nil
@@ -459,9 +465,7 @@ func TestRepairIsRetriedAfterAFailedTransfer(t *testing.T) {
 	victim := cluster.Members[0]
 	client := httpClient(t, victim)
 	storeKey(t, client, "key", victim)
-	for i := range 34 {
-		mustCall(t)(client.Put(timeout(t), fmt.Sprint("large", i), strings.Repeat("y", 1<<20)))
-	}
+	fillForIndexCheckpoint(t, client)
 	victim.Shutdown(t)
 	cluster.Kill()
 	damageKey(t, victim, "key")

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -301,9 +300,9 @@ func TestStallAfterASnapshot(t *testing.T) {
 			})
 		}
 		writers.Wait()
-		// The leader discards only entries that its store has flushed, which Hash forces.
+		// The leader discards only entries that its store has flushed.
 		// No metric shows the discarding itself.
-		mustCall(t)(pb.NewMaintenanceClient(client.ActiveConnection()).Hash(timeout(t), &pb.HashRequest{}))
+		flushStore(t, client.ActiveConnection())
 		time.Sleep(time.Second)
 	}
 	late.Kill()

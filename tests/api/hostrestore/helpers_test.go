@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"testing"
 
 	"chorad.tests/api/harness"
 )
@@ -20,19 +19,10 @@ const (
 
 type host = harness.ManagedHost
 
-// etcdctl runs with the host's admin certificate, unless the arguments name another.
-func etcdctl(h *host, args ...string) harness.Result {
-	h.T.Helper()
-	return harness.Run(h.T, harness.Tool(h.T, "etcdctl"), slices.Concat([]string{
-		"--endpoints", "https://" + h.Port(0), "--cacert", h.File("ca.pem"),
-		"--cert", h.File("admin.pem"), "--key", h.File("admin.key"),
-		"--dial-timeout", harness.Patience().String(), "--command-timeout", harness.Patience().String()}, args)...)
-}
-
 // put returns the revision of the write.
 func put(h *host, key string) int64 {
 	h.T.Helper()
-	out := etcdctl(h, "put", key, "value", "-w", "fields").Expect(h.T, 0, `"Revision"`)
+	out := h.Etcdctl("put", key, "value", "-w", "fields").Expect(h.T, 0, `"Revision"`)
 	revision, err := strconv.ParseInt(regexp.MustCompile(`"Revision" : (\d+)`).FindStringSubmatch(out)[1], 10, 64)
 	harness.Must(h.T, err)
 	return revision
@@ -41,7 +31,7 @@ func put(h *host, key string) int64 {
 func saveSnapshot(h *host) string {
 	h.T.Helper()
 	path := filepath.Join(harness.Memory(h.T), "a snapshot.db")
-	etcdctl(h, "snapshot", "save", path).Expect(h.T, 0, "")
+	h.Etcdctl("snapshot", "save", path).Expect(h.T, 0, "")
 	return path
 }
 
@@ -66,7 +56,7 @@ func requireRefusal(h *host, advice string) {
 	if r.Code != 78 || strings.Contains(r.Stderr, ready) {
 		h.T.Fatalf("%s: exit code %d\n%s", h.Name, r.Code, r.Stderr)
 	}
-	requireText(h.T, r.Stderr, abandoned, advice)
+	harness.RequireText(h.T, r.Stderr, abandoned, advice)
 }
 
 func identity(h *host) string {
@@ -77,8 +67,8 @@ func identity(h *host) string {
 func requireHostUsers(hosts ...*host) {
 	h := hosts[0]
 	h.T.Helper()
-	etcdctl(h, "auth", "status").Expect(h.T, 0, "Status: true")
-	got := regexp.MustCompile(`member:\S+`).FindAllString(etcdctl(h, "user", "list").Expect(h.T, 0, ""), -1)
+	h.Etcdctl("auth", "status").Expect(h.T, 0, "Status: true")
+	got := regexp.MustCompile(`member:\S+`).FindAllString(h.Etcdctl("user", "list").Expect(h.T, 0, ""), -1)
 	var want []string
 	for _, other := range hosts {
 		want = append(want, identity(other))
@@ -100,13 +90,4 @@ func requireOldCopies(h *host, pattern string, count int) {
 
 func removeData(h *host) {
 	harness.Must(h.T, os.RemoveAll(filepath.Join(h.Dir, "data")))
-}
-
-func requireText(t *testing.T, text string, parts ...string) {
-	t.Helper()
-	for _, part := range parts {
-		if !strings.Contains(text, part) {
-			t.Fatalf("the output lacks %q:\n%s", part, text)
-		}
-	}
 }

@@ -21,7 +21,7 @@ func TestInitFromEtcdSnapshot(t *testing.T) {
 	m1 := harness.NewManagedHost(t, "m1")
 	m1.Fails("missing.db", "init", "--name", "m1", "--from", "missing.db")
 	requireOldCopies(m1, "cluster", 0)
-	requireText(t, m1.Run("init", "--name", "m1", "--from", snapshot), "it was off in the source")
+	harness.RequireText(t, m1.Run("init", "--name", "m1", "--from", snapshot), "it was off in the source")
 	// Without its setup, the member shows the state in which it serves its first client.
 	harness.Must(t, os.Remove(m1.File("pending")))
 	m1.Launch()
@@ -30,9 +30,9 @@ func TestInitFromEtcdSnapshot(t *testing.T) {
 
 	m2 := m1.Add("m2")
 	harness.RequireManaged(t, "kept", m1, m2)
-	etcdctl(m2, "--user", "app:secret", "get", "kept").Expect(t, 0, "value")
-	etcdctl(m2, "--user", "app:secret", "put", "kept", "x").Expect(t, 1, "permission denied")
-	etcdctl(m2, "--user", "root:old", "user", "list").Expect(t, 0, "app")
+	m2.Etcdctl("--user", "app:secret", "get", "kept").Expect(t, 0, "value")
+	m2.Etcdctl("--user", "app:secret", "put", "kept", "x").Expect(t, 1, "permission denied")
+	m2.Etcdctl("--user", "root:old", "user", "list").Expect(t, 0, "app")
 	if revision := put(m2, "new"); revision < 1e9 {
 		t.Errorf("the revision is %d", revision)
 	}
@@ -65,7 +65,7 @@ func TestInitFromEncryptedBackup(t *testing.T) {
 
 	rebuilt := harness.NewManagedHost(t, "m1")
 	rebuilt.Fails("--backup-encrypt-to", append(source, "--backup-url", url)...)
-	requireText(t, rebuilt.Run(append(source, "--backup-url", url, "--backup-encrypt-to", recipient)...), "replaces history")
+	harness.RequireText(t, rebuilt.Run(append(source, "--backup-url", url, "--backup-encrypt-to", recipient)...), "replaces history")
 	rebuilt.FinishSetup()
 	harness.RequireManaged(t, "kept", rebuilt)
 	requireHostUsers(rebuilt)
@@ -78,7 +78,7 @@ func TestInitFromEncryptedBackup(t *testing.T) {
 	careless.Try("", append(source, "--backup-url", url, "--backup-encrypt-to", recipient)...).Expect(t, 0, "may still run")
 	careless.Command = strings.ReplaceAll(rebuilt.Command, rebuilt.Dir, careless.Dir)
 	careless.FinishSetup()
-	etcdctl(careless, "del", "later").Expect(t, 0, "1")
+	careless.Etcdctl("del", "later").Expect(t, 0, "1")
 	backUpNow(careless)
 	harness.ShutdownManaged(careless)
 	restore(rebuilt, "--backup-identity-file", key)

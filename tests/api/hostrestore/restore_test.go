@@ -33,7 +33,7 @@ func TestRestoreFromOwnBackup(t *testing.T) {
 	backUpNow(m1)
 
 	m1.Fails("a member is running at ", "restore")
-	requireText(t, m1.Run("restore", "--dry-run", "--to-revision", fmt.Sprint(good)),
+	harness.RequireText(t, m1.Run("restore", "--dry-run", "--to-revision", fmt.Sprint(good)),
 		"would refuse", m2.Port(0), last.Port(0), "drops at least 1 revision", "Nothing was changed")
 	m2.Fails("is already a member", "restore", "--join", m1.Address)
 	harness.ShutdownManaged(hosts[1:]...)
@@ -41,7 +41,7 @@ func TestRestoreFromOwnBackup(t *testing.T) {
 
 	harness.ShutdownManaged(m1)
 	out := restore(m1, "--to-revision", fmt.Sprint(good))
-	requireText(t, out, "must stay stopped", last.Port(0), "drops at least 1 revision", "before-restore-",
+	harness.RequireText(t, out, "must stay stopped", last.Port(0), "drops at least 1 revision", "before-restore-",
 		"replaces history", joinAdvice+" "+m1.Port(0))
 	if strings.Contains(m1.Member.Output(), "found invalid file") {
 		t.Error("the member warns about its old data")
@@ -53,8 +53,8 @@ func TestRestoreFromOwnBackup(t *testing.T) {
 	}
 	harness.RequireManaged(t, "kept", hosts...)
 	requireHostUsers(hosts...)
-	etcdctl(last, "get", "mistake").Expect(t, 0, "^$")
-	etcdctl(last, "get", "kept", "--rev", fmt.Sprint(good)).Expect(t, 1, "compacted")
+	last.Etcdctl("get", "mistake").Expect(t, 0, "^$")
+	last.Etcdctl("get", "kept", "--rev", fmt.Sprint(good)).Expect(t, 1, "compacted")
 
 	// A rejoin needs a quorum of the others.
 	if len(hosts) > 2 {
@@ -69,7 +69,7 @@ func TestRestoreFromOwnBackup(t *testing.T) {
 	backUpNow(m2)
 	harness.ShutdownManaged(hosts...)
 	removeData(m2)
-	requireText(t, m1.Run("restore", "--to-revision", fmt.Sprint(good)), fmt.Sprintf("restored revision %d ", good))
+	harness.RequireText(t, m1.Run("restore", "--to-revision", fmt.Sprint(good)), fmt.Sprintf("restored revision %d ", good))
 	restore(m2)
 
 	// m1 was restored too, so it must not serve a second cluster, even while m2 is down.
@@ -100,13 +100,13 @@ func TestRestoreFromOlderSnapshot(t *testing.T) {
 	harness.ShutdownManaged(m1)
 	removeData(m1)
 	// The second restore must still know the members that the first has replaced.
-	requireText(t, restore(m1, "--from", snapshot), leftOut.Port(0), "since an earlier restore")
+	harness.RequireText(t, restore(m1, "--from", snapshot), leftOut.Port(0), "since an earlier restore")
 	if revision := put(m1, "new"); revision < seen+1e9 {
 		t.Errorf("revision %d follows %d", revision, seen)
 	}
 	requireHostUsers(m1)
-	etcdctl(m1, "role", "list").Expect(t, 0, "revoked-peer:"+identity(removed))
-	etcdctl(m1, "get", "kept", "--cert", removed.File("admin.pem"), "--key", removed.File("admin.key")).
+	m1.Etcdctl("role", "list").Expect(t, 0, "revoked-peer:"+identity(removed))
+	m1.Etcdctl("get", "kept", "--cert", removed.File("admin.pem"), "--key", removed.File("admin.key")).
 		Expect(t, 1, "permission denied")
 
 	leftOut.Launch()

@@ -3,7 +3,6 @@ package patroni
 
 import (
 	"path/filepath"
-	"slices"
 	"syscall"
 	"testing"
 
@@ -11,13 +10,6 @@ import (
 )
 
 type host = harness.ManagedHost
-
-func etcdctl(h *host, args ...string) harness.Result {
-	h.T.Helper()
-	return harness.Run(h.T, harness.Tool(h.T, "etcdctl"), slices.Concat([]string{
-		"--endpoints", "https://" + h.Port(0), "--cacert", h.File("ca.pem"), "--cert", h.File("admin.pem"),
-		"--key", h.File("admin.key"), "--command-timeout", harness.Patience().String()}, args)...)
-}
 
 // grantAccess follows "Gateway clients" in docs/security.md, and returns the directory of the certificate.
 func grantAccess(h *host) string {
@@ -28,7 +20,7 @@ func grantAccess(h *host) string {
 		{"role", "grant-permission", "patroni", "readwrite", "/service/", "--prefix"},
 		{"user", "grant-role", "patroni", "patroni"},
 	} {
-		etcdctl(h, args...).Expect(h.T, 0, "")
+		h.Etcdctl(args...).Expect(h.T, 0, "")
 	}
 	out := harness.Memory(h.T)
 	harness.Run(h.T, h.Binary, "certs", "client", "patroni", "--gateway", "--ca-dir", h.File(""), "--out", out).
@@ -40,14 +32,14 @@ func awaitHealthy(hosts []*host) {
 	hosts[0].T.Helper()
 	harness.RequireManaged(hosts[0].T, "/service/demo/leader", hosts...)
 	harness.Await(hosts[0].T, "all members are healthy", func() bool {
-		return etcdctl(hosts[0], "endpoint", "health", "--cluster").Code == 0
+		return hosts[0].Etcdctl("endpoint", "health", "--cluster").Code == 0
 	})
 }
 
 // upgrade follows docs/upgrade.md from this version to itself. Release 0.3.0 cannot be the start,
 // because Patroni needs special settings for it.
 func upgrade(primary *node, hosts []*host) {
-	etcdctl(hosts[0], "snapshot", "save", filepath.Join(harness.Memory(primary.t), "before-upgrade.db")).
+	hosts[0].Etcdctl("snapshot", "save", filepath.Join(harness.Memory(primary.t), "before-upgrade.db")).
 		Expect(primary.t, 0, "")
 	for _, h := range hosts {
 		harness.ShutdownManaged(h)
