@@ -51,14 +51,14 @@ func TestAuditReplacesLosses(t *testing.T) {
 	losses := map[string]func(t *testing.T, a archive){
 		"everything": func(t *testing.T, a archive) {
 			history := a.newest(t).History
-			succeeds(0, os.Rename(a.path(history), filepath.Join(harness.TempDir(t), history)))
+			harness.Must(t, os.Rename(a.path(history), filepath.Join(harness.TempDir(t), history)))
 		},
 		"base":              func(_ *testing.T, a archive) { a.remove(a.fromEnd(".zst", 1)) },
 		"manifest":          func(_ *testing.T, a archive) { a.remove(a.fromEnd(".manifest", 1)) },
 		"last segment":      func(_ *testing.T, a archive) { a.remove(a.fromEnd(".log", 1)) },
 		"earlier segment":   func(_ *testing.T, a archive) { a.remove(a.fromEnd(".log", 2)) },
-		"truncated base":    func(_ *testing.T, a archive) { succeeds(0, os.Truncate(a.path(a.fromEnd(".zst", 1)), 9)) },
-		"truncated segment": func(_ *testing.T, a archive) { succeeds(0, os.Truncate(a.path(a.fromEnd(".log", 2)), 9)) },
+		"truncated base":    func(t *testing.T, a archive) { harness.Must(t, os.Truncate(a.path(a.fromEnd(".zst", 1)), 9)) },
+		"truncated segment": func(t *testing.T, a archive) { harness.Must(t, os.Truncate(a.path(a.fromEnd(".log", 2)), 9)) },
 		"altered manifest":  func(_ *testing.T, a archive) { a.flip(a.fromEnd(".manifest", 1)) },
 		"failed verification": func(t *testing.T, a archive) {
 			a.flip(a.fromEnd(".log", 2))
@@ -102,7 +102,7 @@ func TestAuditNeverRecreatesDirectory(t *testing.T) {
 	a := newArchive(t)
 	s := idleMember(t, a)
 	away := string(a) + ".away"
-	succeeds(0, os.Rename(string(a), away))
+	harness.Must(t, os.Rename(string(a), away))
 	isGone := func(status uploadStatus) bool {
 		return status.State == "failing" && strings.Contains(status.Error, "mount it")
 	}
@@ -112,7 +112,7 @@ func TestAuditNeverRecreatesDirectory(t *testing.T) {
 	s.Restart(t)
 	awaitUpload(t, s, isGone)
 
-	succeeds(0, os.Rename(away, string(a)))
+	harness.Must(t, os.Rename(away, string(a)))
 	if got := awaitUpload(t, s, uploadCaughtUp); got.Gaps != 0 {
 		t.Errorf("the outage has left a gap: %+v", got)
 	}
@@ -125,7 +125,7 @@ func TestAuditReportsEmptyLocationAfterRestart(t *testing.T) {
 	a := newArchive(t)
 	s := idleMember(t, a)
 	s.Shutdown(t)
-	succeeds(0, os.RemoveAll(a.path(a.newest(t).History)))
+	harness.Must(t, os.RemoveAll(a.path(a.newest(t).History)))
 	s.Restart(t)
 	if got := awaitUpload(t, s, uploadCaughtUp); got.Gaps != 1 {
 		t.Errorf("want one gap: %+v", got)
@@ -138,7 +138,7 @@ func TestAuditNoticesEmptySegmentAfterRestart(t *testing.T) {
 	a := newArchive(t)
 	s := idleMember(t, a)
 	s.Kill()
-	succeeds(0, os.Truncate(a.path(a.fromEnd(".log", 2)), 0))
+	harness.Must(t, os.Truncate(a.path(a.fromEnd(".log", 2)), 0))
 	s.Restart(t)
 	awaitUpload(t, s, uploadCaughtUp)
 	requireLatestRestored(t, a, s)

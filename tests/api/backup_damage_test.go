@@ -129,7 +129,7 @@ func TestRestoreRefusesDamage(t *testing.T) {
 		a := sound.copyTo(newArchive(t))
 		a.refuses(t, a.seal(last, a.envelope(last).add(envelopeVersion, 1))+": it has format 2")
 		newer := strings.Replace(last, ".v1.", ".v2.", 1)
-		succeeds(0, os.Rename(a.path(last), a.path(newer)))
+		harness.Must(t, os.Rename(a.path(last), a.path(newer)))
 		a.refuses(t, newer)
 		a.run(t, 1, newer, "verify")
 		a.run(t, 1, newer, "prune")
@@ -162,7 +162,7 @@ func TestRestoreAfterPruning(t *testing.T) {
 			"--initial-cluster", etcd.Cluster, "--initial-advertise-peer-urls", etcd.PeerURL); got.Code != 0 {
 			t.Fatal(got.Stderr)
 		}
-		succeeds(0, etcd.Run())
+		harness.Must(t, etcd.Run())
 		got := succeeds(httpClient(t, etcd).HashKV(timeout(t), etcd.Endpoint, 0))
 		_, hash := a.restoredHash(t, "--to-index", fmt.Sprint(newest.Index))
 		if got.HashRevision != newest.Revision || got.Hash != hash {

@@ -62,7 +62,7 @@ func TestHistoryGetsNoFirstBaseFromUnconfirmedLeader(t *testing.T) {
 	}
 	first := leader(t, cluster)
 	for _, s := range cluster.Others(first) {
-		mustCall(t)(nil, s.Signal(syscall.SIGSTOP))
+		harness.Must(t, s.Signal(syscall.SIGSTOP))
 	}
 	release()
 	awaitUpload(t, first, func(status uploadStatus) bool { return status.State == "no-leader" })
@@ -70,7 +70,7 @@ func TestHistoryGetsNoFirstBaseFromUnconfirmedLeader(t *testing.T) {
 		t.Errorf("the leader has uploaded %v", bases)
 	}
 	for _, s := range cluster.Others(first) {
-		mustCall(t)(nil, s.Signal(syscall.SIGCONT))
+		harness.Must(t, s.Signal(syscall.SIGCONT))
 	}
 	awaitUpload(t, first, uploadCaughtUp)
 }
@@ -80,7 +80,7 @@ func TestHistoryDiffersBetweenFoundings(t *testing.T) {
 	s := harness.Start(t, newArchive(t).options())
 	first := awaitUpload(t, s, uploadCaughtUp).History
 	s.Kill()
-	succeeds(0, os.RemoveAll(s.DataDir))
+	harness.Must(t, os.RemoveAll(s.DataDir))
 	s.Restart(t)
 	if awaitUpload(t, s, uploadCaughtUp).History == first {
 		t.Errorf("both foundings have the history %s", first)
@@ -94,7 +94,7 @@ func TestHistoryReplacesItsParent(t *testing.T) {
 	first := a.newest(t).History
 	for _, revision := range []string{"2", "3"} {
 		s.Shutdown(t)
-		succeeds(0, os.RemoveAll(s.DataDir))
+		harness.Must(t, os.RemoveAll(s.DataDir))
 		a.restoreInto(t, s, "--history", first, "--to-revision", revision)
 		s.Restart(t)
 		requireDefaultHistory(t, a, s)
@@ -117,7 +117,7 @@ func TestHistoryOfDrillIsNoDefault(t *testing.T) {
 			} else {
 				a.restoreInto(t, drill)
 			}
-			succeeds(0, drill.Run())
+			harness.Must(t, drill.Run())
 			awaitUpload(t, drill, uploadCaughtUp)
 			if sameURL {
 				awaitLogs(t, "a copy of this cluster writes backups", production)

@@ -93,11 +93,11 @@ func TestBackupRefusesPlaintextInEncryptedHistory(t *testing.T) {
 	// The member remembers it, also if the location no longer shows it.
 	s.Shutdown(t)
 	history, away := a.newest(t).History, filepath.Join(harness.TempDir(t), "away")
-	succeeds(0, os.Rename(a.path(history), away))
+	harness.Must(t, os.Rename(a.path(history), away))
 	s.Restart(t)
 	awaitUpload(t, s, func(status uploadStatus) bool { return strings.Contains(status.Error, "--backup-encrypt-to") })
 	s.Kill()
-	succeeds(0, os.Rename(away, a.path(history)))
+	harness.Must(t, os.Rename(away, a.path(history)))
 
 	s.AddArgs("--backup-encrypt-to", recipient)
 	s.Restart(t)
@@ -123,7 +123,7 @@ func TestBackupPausedLeaderYieldsToOtherKeys(t *testing.T) {
 	succeeds(client.Put(timeout(t), "pending", "confidential"))
 	// An idle event loop resumes with its timers, before it reads from its peers.
 	time.Sleep(150 * time.Millisecond)
-	succeeds(0, first.Signal(syscall.SIGSTOP))
+	harness.Must(t, first.Signal(syscall.SIGSTOP))
 
 	successor := leaderAmong(t, others)
 	for range 2 {
@@ -136,7 +136,7 @@ func TestBackupPausedLeaderYieldsToOtherKeys(t *testing.T) {
 	a.run(t, 0, "", "prune", "--backup-retention", "1s")
 	before := a.objects("")
 
-	succeeds(0, first.Signal(syscall.SIGCONT))
+	harness.Must(t, first.Signal(syscall.SIGCONT))
 	awaitUpload(t, first, uploadCaughtUp)
 	first.Shutdown(t)
 	if after := a.objects(""); !slices.Equal(before, after) {
@@ -155,9 +155,9 @@ func TestBackupShutdownAfterPauseNeedsNoAudit(t *testing.T) {
 	awaitUpload(t, s, func(status uploadStatus) bool { return status.State == "ok" })
 	a.flip(a.fromEnd(".manifest", 1))
 	objects, segments := len(a.objects("")), len(a.objects(".log"))
-	succeeds(0, s.Signal(syscall.SIGSTOP))
+	harness.Must(t, s.Signal(syscall.SIGSTOP))
 	time.Sleep(4 * time.Second)
-	succeeds(0, s.Signal(syscall.SIGCONT))
+	harness.Must(t, s.Signal(syscall.SIGCONT))
 	putOnce(t, s, "last")
 	s.Shutdown(t)
 	if len(a.objects("")) != objects+1 || len(a.objects(".log")) != segments+1 {

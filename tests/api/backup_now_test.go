@@ -119,7 +119,7 @@ func TestBackupNowIgnoresAFutureIndex(t *testing.T) {
 	client := httpClient(t, s)
 	a.put(t, client, "key", "first")
 	bases := len(a.newest(t).Bases)
-	succeeds(0, client.ActiveConnection().Invoke(timeout(t), "/chorad.Backup/Now",
+	harness.Must(t, client.ActiveConnection().Invoke(timeout(t), "/chorad.Backup/Now",
 		wrapperspb.UInt64(math.MaxInt64), &emptypb.Empty{}))
 	for i := range 5 {
 		a.put(t, client, "key", fmt.Sprint(i))

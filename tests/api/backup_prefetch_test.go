@@ -168,7 +168,7 @@ func TestPrefetchDecrypts(t *testing.T) {
 	files.write("runs", nil)
 	files.write("age", fmt.Appendf(nil, "#!/bin/sh\necho >>%s\nexec %s \"$@\"\n",
 		files.path("runs"), succeeds(exec.LookPath("age"))))
-	succeeds(0, os.Chmod(files.path("age"), 0o700))
+	harness.Must(t, os.Chmod(files.path("age"), 0o700))
 	recipient := bytes.TrimSpace(pipeThrough(t, files.read("key"), "age-keygen", "-y"))
 	a, s, _ := segmentedMember(t, 8, "--backup-encrypt-to", string(recipient))
 	want := succeeds(httpClient(t, s).HashKV(timeout(t), s.Endpoint, 0)).Hash

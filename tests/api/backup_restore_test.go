@@ -132,7 +132,7 @@ func TestRestoreReplaysEveryKindOfEntry(t *testing.T) {
 		t.Fatalf("want only the keys leased and app/c: %v", keys.Kvs)
 	}
 	s.Kill()
-	succeeds(0, os.RemoveAll(s.DataDir))
+	harness.Must(t, os.RemoveAll(s.DataDir))
 	if keep := os.Getenv("BACKUP_FIXTURE_OUT"); keep != "" {
 		a.copyTo(archive(keep))
 		t.Logf("HashKV by revision: %v", hashes)
@@ -140,7 +140,7 @@ func TestRestoreReplaysEveryKindOfEntry(t *testing.T) {
 
 	restored := harness.New(t, harness.Options{})
 	a.restoreInto(t, restored)
-	succeeds(0, restored.Run())
+	harness.Must(t, restored.Run())
 	for revision, want := range hashes {
 		got, hash := a.restoredHash(t, "--to-revision", fmt.Sprint(revision))
 		if got.Revision != revision || hash != want {
@@ -162,7 +162,7 @@ func TestRestoreReadsFormat1(t *testing.T) {
 	a.run(t, 0, "0 problem(s)", "verify", "--dry-run")
 	s := harness.New(t, harness.Options{})
 	a.restoreInto(t, s)
-	succeeds(0, s.Run())
+	harness.Must(t, s.Run())
 	requireEveryKindOfState(t, s, got.Revision)
 }
 
@@ -215,7 +215,7 @@ func TestRestoredMembersMergeOnlyIfEqual(t *testing.T) {
 	old.Kill()
 	a.restoreInto(t, second, repeat...)
 	for _, s := range cluster.Members {
-		succeeds(0, s.Launch())
+		harness.Must(t, s.Launch())
 	}
 	awaitLogs(t, "did not start from the same data", odd)
 	putOnce(t, first, "new")
@@ -223,7 +223,7 @@ func TestRestoredMembersMergeOnlyIfEqual(t *testing.T) {
 	// The new cluster writes a new history to the same location.
 	awaitUpload(t, first, func(status uploadStatus) bool { return status.History != chosen.History && uploadCaughtUp(status) })
 	odd.Kill()
-	succeeds(0, os.RemoveAll(odd.DataDir))
+	harness.Must(t, os.RemoveAll(odd.DataDir))
 	a.restoreInto(t, odd, repeat...)
 	odd.Restart(t)
 	requireKey(t, odd, "before")

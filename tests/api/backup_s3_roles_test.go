@@ -33,7 +33,7 @@ func TestBackupS3Roles(t *testing.T) {
 	}
 
 	token := filepath.Join(harness.TempDir(t), "token")
-	succeeds(0, os.WriteFile(token, []byte(harness.S3RoleToken+"\n"), 0o600))
+	harness.Must(t, os.WriteFile(token, []byte(harness.S3RoleToken+"\n"), 0o600))
 	base := a.env
 	for _, env := range [][]string{
 		{"AWS_WEB_IDENTITY_TOKEN_FILE=" + token, "AWS_ROLE_ARN=" + harness.S3RoleARN},

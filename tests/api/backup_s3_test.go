@@ -114,9 +114,9 @@ func TestBackupS3TLSAndCredentials(t *testing.T) {
 	endpoint, caFile := a.ListenTLS()
 	file := filepath.Join(harness.TempDir(t), "credentials")
 	rotate := func(secret, token string) {
-		succeeds(0, os.WriteFile(file+".new", fmt.Appendf(nil, "[backup]\r\naws_access_key_id = %s\r\n"+
+		harness.Must(t, os.WriteFile(file+".new", fmt.Appendf(nil, "[backup]\r\naws_access_key_id = %s\r\n"+
 			"aws_secret_access_key = %s\r\naws_session_token = %s\r\n", harness.S3AccessKey, secret, token), 0o600))
-		succeeds(0, os.Rename(file+".new", file))
+		harness.Must(t, os.Rename(file+".new", file))
 	}
 	rotate(wrongSecret, "")
 	a.env = append(a.env, "ETCD_BACKUP_S3_ENDPOINT="+endpoint, "ETCD_BACKUP_S3_CREDENTIALS_FILE="+file,

@@ -54,11 +54,11 @@ func uploadCaughtUp(status uploadStatus) bool { return status.State == "ok" && s
 func unpluggableArchive(t *testing.T) (archive, func(usable bool)) {
 	dir := harness.TempDir(t)
 	a := archive(filepath.Join(dir, "link"))
-	succeeds(0, os.Mkdir(filepath.Join(dir, "true"), 0o700))
-	succeeds(0, os.WriteFile(filepath.Join(dir, "false"), nil, 0o600))
+	harness.Must(t, os.Mkdir(filepath.Join(dir, "true"), 0o700))
+	harness.Must(t, os.WriteFile(filepath.Join(dir, "false"), nil, 0o600))
 	plug := func(usable bool) {
-		succeeds(0, os.Symlink(fmt.Sprint(usable), string(a)+".new"))
-		succeeds(0, os.Rename(string(a)+".new", string(a)))
+		harness.Must(t, os.Symlink(fmt.Sprint(usable), string(a)+".new"))
+		harness.Must(t, os.Rename(string(a)+".new", string(a)))
 	}
 	plug(true)
 	return a, plug
@@ -124,13 +124,13 @@ func TestUploadOverlappingLeaders(t *testing.T) {
 	// The leader freezes, and its last segment arrives only after the successor's first one.
 	a.put(t, httpClient(t, first), "late", "segment")
 	awaitUpload(t, first, uploadCaughtUp)
-	succeeds(0, first.Signal(syscall.SIGSTOP))
+	harness.Must(t, first.Signal(syscall.SIGSTOP))
 	late := slices.Max(a.objects(".log"))
 	content := a.read(late)
 	a.remove(late)
 	a.put(t, httpClient(t, leaderAmong(t, others)), "shipped", "again")
 	a.write(late, content)
-	succeeds(0, first.Signal(syscall.SIGCONT))
+	harness.Must(t, first.Signal(syscall.SIGCONT))
 
 	// A former leader uploads its pending entries while its successor starts with the same.
 	stop := uploadLoad(t, httpClient(t, others[1]))
@@ -153,7 +153,7 @@ func TestUploadFollowersNoticeFirstBase(t *testing.T) {
 	t.Parallel()
 	a := newArchive(t)
 	stall := filepath.Join(harness.TempDir(t), "stall")
-	succeeds(0, os.WriteFile(stall, nil, 0o600))
+	harness.Must(t, os.WriteFile(stall, nil, 0o600))
 	opts := a.options("--backup-segment-interval", "1h")
 	opts.Env = []string{"LD_PRELOAD=" + faultLibrary(t), "FAULTIO_OP=write", "FAULTIO_MATCH=" + string(a),
 		"FAULTIO_NTH=1", "FAULTIO_DELAY_MS=600000", "FAULTIO_ARM=" + stall}
@@ -161,7 +161,7 @@ func TestUploadFollowersNoticeFirstBase(t *testing.T) {
 	for _, s := range cluster.Members {
 		awaitUpload(t, s, func(status uploadStatus) bool { return status.State == "needs-base" })
 	}
-	succeeds(0, os.Remove(stall))
+	harness.Must(t, os.Remove(stall))
 	for _, s := range cluster.Members {
 		awaitUpload(t, s, func(status uploadStatus) bool { return status.State == "ok" })
 	}
@@ -326,7 +326,7 @@ func TestUploadAtShutdownAndAfterRestore(t *testing.T) {
 	if got := a.restoreInto(t, restored); got.Revision != revision {
 		t.Fatalf("the shutdown shipped revision %d of %d", got.Revision, revision)
 	}
-	succeeds(0, restored.Run())
+	harness.Must(t, restored.Run())
 	putOnce(t, restored, "restored")
 	history := awaitUpload(t, restored, uploadCaughtUp).History
 	if history == old {
@@ -354,16 +354,16 @@ func TestUploadClonedMachine(t *testing.T) {
 			a.put(t, httpClient(t, original), "shared", "value")
 			shared := awaitUpload(t, original, uploadCaughtUp).History
 			options.DataDir = filepath.Join(harness.TempDir(t), "clone")
-			succeeds(0, original.Signal(syscall.SIGSTOP))
+			harness.Must(t, original.Signal(syscall.SIGSTOP))
 			copyDir(t, original.DataDir, options.DataDir)
-			succeeds(0, original.Signal(syscall.SIGCONT))
+			harness.Must(t, original.Signal(syscall.SIGCONT))
 			clone := harness.New(t, options)
 			keeps, leaves := clone, original
 			if found == "ByClone" {
 				keeps, leaves = original, clone
 				a.put(t, httpClient(t, original), "only", "here")
 			}
-			succeeds(0, clone.Run())
+			harness.Must(t, clone.Run())
 			awaitUpload(t, clone, uploadCaughtUp)
 			time.Sleep(500 * time.Millisecond) // five short segment intervals are a pause
 

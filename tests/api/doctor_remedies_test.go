@@ -43,7 +43,7 @@ func cure(t *testing.T, check string, args ...string) {
 	t.Helper()
 	bin := harness.TempDir(t)
 	for name, path := range map[string]string{"etcdctl": harness.Tool(t, "etcdctl"), "chorad": harness.Chorad(t)} {
-		mustCall(t)(nil, os.Symlink(path, filepath.Join(bin, name)))
+		harness.Must(t, os.Symlink(path, filepath.Join(bin, name)))
 	}
 	var d diagnosis
 	var got harness.Result
@@ -100,13 +100,13 @@ func TestDoctorCuresAlarmAndFragmentation(t *testing.T) {
 func TestDoctorBackup(t *testing.T) {
 	t.Parallel()
 	dir := harness.TempDir(t)
-	mustCall(t)(nil, os.WriteFile(dir+"/file", nil, 0o600))
+	harness.Must(t, os.WriteFile(dir+"/file", nil, 0o600))
 	cluster := harness.NewCluster(t, harness.Options{}, three...)
 	for _, s := range cluster.Members {
 		s.SetArgs("--backup-url", "file://"+dir+"/file/backup")
 	}
 	cluster.Members[2].SetArgs("--backup-url", "file://"+dir+"/file/other/")
-	mustCall(t)(nil, cluster.Run())
+	harness.Must(t, cluster.Run())
 	awaitFinding(t, `critical backup m.: The backup at file://.* is failing, and no base is known`,
 		"--endpoints", cluster.Members[0].Endpoint).want(t, 4,
 		`warning backup m3: It runs with --backup-url=\S*/other .*, but m., m. with --backup-url=\S*/backup `)
@@ -139,15 +139,15 @@ func TestDoctorURLs(t *testing.T) {
 	m3.SetArgs("--listen-client-http-urls", metrics, "--advertise-client-urls", m1.ClientURL+","+m3.ClientURL)
 	// The harness cannot see that m3 is ready.
 	for _, s := range cluster.Members {
-		mustCall(t)(nil, s.Launch())
+		harness.Must(t, s.Launch())
 	}
 	if !m3.WaitLog("ready to serve client requests", harness.Patience()) {
 		t.Fatal("m3 is not ready")
 	}
 	args := []string{"--endpoints", strings.Join([]string{m1.ClientURL, m2.ClientURL, m3.ClientURL, dead}, ",")}
 
-	mustCall(t)(nil, m1.WaitReady())
-	mustCall(t)(nil, m2.WaitReady())
+	harness.Must(t, m1.WaitReady())
+	harness.Must(t, m2.WaitReady())
 	d := awaitFinding(t, "warning endpoints m2: It advertises "+m1.ClientURL, args...)
 	if !strings.Contains(fmt.Sprint(d.Skipped), "--metrics-urls") {
 		t.Errorf("%+v", d)

@@ -325,7 +325,7 @@ func TestDoctorHashesAndQuorum(t *testing.T) {
 func TestDoctorReplacesDivergingMember(t *testing.T) {
 	t.Parallel()
 	cluster, _ := strangeMember(t)
-	mustCall(t)(nil, cluster.Run())
+	harness.Must(t, cluster.Run())
 	cure(t, "hashes", "--endpoints", cluster.Members[0].Endpoint)
 	cluster.Forget(cluster.Members[2])
 	learner := cluster.Join("")
@@ -336,7 +336,7 @@ func TestDoctorReplacesDivergingMember(t *testing.T) {
 	}) {
 		t.Fatal("the learner was not added")
 	}
-	mustCall(t)(nil, learner.Run())
+	harness.Must(t, learner.Run())
 	cure(t, "tolerance", "--endpoints", cluster.Members[0].Endpoint)
 }
 

@@ -92,9 +92,9 @@ func TestAddressSpaceLimit(t *testing.T) {
 func fillDisk(t *testing.T, disk string, free int) string {
 	t.Helper()
 	var fs syscall.Statfs_t
-	mustCall(t)(nil, syscall.Statfs(disk, &fs))
+	harness.Must(t, syscall.Statfs(disk, &fs))
 	filler := filepath.Join(disk, "filler")
-	mustCall(t)(nil, os.WriteFile(filler, make([]byte, int(fs.Bavail)*int(fs.Bsize)-free), 0o600))
+	harness.Must(t, os.WriteFile(filler, make([]byte, int(fs.Bavail)*int(fs.Bsize)-free), 0o600))
 	return filler
 }
 
@@ -123,7 +123,7 @@ func TestFullDiskBeforeFirstWrite(t *testing.T) {
 					t.Errorf("%d KiB free: exit code %d: %s", freeKiB, got.Code,
 						got.Stderr[max(0, len(got.Stderr)-400):])
 				}
-				mustCall(t)(nil, os.Remove(filler))
+				harness.Must(t, os.Remove(filler))
 				// The next attempt allocates the lock file again.
 				_ = os.Remove(filepath.Join(s.DataDir, "member", "kv", "data.mdb-lock"))
 			}

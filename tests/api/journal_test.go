@@ -34,7 +34,7 @@ func startJournalProcess(t *testing.T, words ...string) *os.Process {
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	succeeds(0, cmd.Start())
+	harness.Must(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	return cmd.Process
 }
@@ -153,7 +153,7 @@ func TestJournalAbsentThenStalled(t *testing.T) {
 	daemon := j.startDaemon(10)
 	requireJournaled()
 
-	succeeds(0, daemon.Signal(syscall.SIGSTOP))
+	harness.Must(t, daemon.Signal(syscall.SIGSTOP))
 	if !harness.Eventually(3*harness.Patience(), func() bool {
 		line := logLine()
 		return strings.Contains(s.Log(), line)
@@ -163,6 +163,6 @@ func TestJournalAbsentThenStalled(t *testing.T) {
 	for range 20 {
 		logLine()
 	}
-	succeeds(0, daemon.Signal(syscall.SIGCONT))
+	harness.Must(t, daemon.Signal(syscall.SIGCONT))
 	requireJournaled()
 }

@@ -57,7 +57,7 @@ func TestLeaderPriority(t *testing.T) {
 	t.Parallel()
 	cluster := clusterWithPriorities(t, 0, 1, 2)
 	never, second, first := cluster.Members[0], cluster.Members[1], cluster.Members[2]
-	mustCall(t)(nil, cluster.Run())
+	harness.Must(t, cluster.Run())
 	awaitLeadership(t, cluster, first)
 
 	lead(t, cluster, never)
@@ -91,7 +91,7 @@ func TestLeaderPriorityAvoidsSlowDisk(t *testing.T) {
 	cluster := clusterWithPriorities(t, 2)
 	preferred := cluster.Members[0]
 	slow := delaySyncs(t, "wal", 2*time.Second, preferred)
-	mustCall(t)(nil, cluster.Run())
+	harness.Must(t, cluster.Run())
 	awaitLeadership(t, cluster, preferred)
 
 	client := httpClient(t, cluster.Members[1])

@@ -21,7 +21,7 @@ func parseCertificate(t *testing.T, text []byte) *x509.Certificate {
 	t.Helper()
 	block, _ := pem.Decode(text)
 	cert, err := x509.ParseCertificate(block.Bytes)
-	requireNoError(t, err)
+	harness.Must(t, err)
 	return cert
 }
 
@@ -53,14 +53,14 @@ func TestManagedRenewal(t *testing.T) {
 		}
 		done = time.Since(expiry) > time.Second
 		for _, h := range hosts {
-			requireNoError(t, harness.ManagedPut(lasting, fmt.Sprint("key", round)))
+			harness.Must(t, harness.ManagedPut(lasting, fmt.Sprint("key", round)))
 			fresh := h.Client(h)
-			requireNoError(t, harness.ManagedPut(fresh, "kept"))
+			harness.Must(t, harness.ManagedPut(fresh, "kept"))
 			fresh.Close()
 			for offset, config := range []*tls.Config{h.TLS("ca", "admin"), h.TLS("peer-ca", "peer")} {
 				address := h.Port(offset)
 				serial, err := servedSerial(address, config)
-				requireNoError(t, err)
+				harness.Must(t, err)
 				if serials[address] == nil {
 					serials[address] = map[string]bool{}
 				}
@@ -86,7 +86,7 @@ func TestManagedRenewal(t *testing.T) {
 func TestManagedReplacesCAs(t *testing.T) {
 	t.Parallel()
 	hosts := harness.StartManaged(t, 2)
-	requireNoError(t, harness.ManagedPut(hosts[0].Client(hosts[0]), "kept"))
+	harness.Must(t, harness.ManagedPut(hosts[0].Client(hosts[0]), "kept"))
 	source := harness.NewManagedHost(t, "unused")
 	source.Run("init", "--name", "unused")
 	old := map[string][]byte{"ca": hosts[0].Read("ca.pem"), "peer-ca": hosts[0].Read("peer-ca.pem")}
@@ -96,9 +96,9 @@ func TestManagedReplacesCAs(t *testing.T) {
 			for ca, previous := range old {
 				next := source.Read(ca + ".pem")
 				bundle := [][]byte{slices.Concat(previous, next), slices.Concat(next, previous), next}
-				requireNoError(t, os.WriteFile(h.File(ca+".pem"), bundle[step], 0o644))
+				harness.Must(t, os.WriteFile(h.File(ca+".pem"), bundle[step], 0o644))
 				if step == 1 {
-					requireNoError(t, os.WriteFile(h.File(ca+".key"), source.Read(ca+".key"), 0o600))
+					harness.Must(t, os.WriteFile(h.File(ca+".key"), source.Read(ca+".key"), 0o600))
 				}
 			}
 			h.Restart()
@@ -121,14 +121,14 @@ func TestCertsRenewAndClient(t *testing.T) {
 	}
 	read := func(name string) []byte {
 		data, err := os.ReadFile(filepath.Join(dir, name))
-		requireNoError(t, err)
+		harness.Must(t, err)
 		return data
 	}
 	certs(0, "--members", "m1", "--host", "db.example,10.0.0.7", "--days", "10")
 	certs(0, "client", "app", "--days", "10")
 	certs(1, "client", "app")
 	certs(1, "client", "other", "--ca-dir", m1.File(""))
-	requireNoError(t, os.WriteFile(filepath.Join(dir, "foreign.pem"), m1.Read("admin.pem"), 0o644))
+	harness.Must(t, os.WriteFile(filepath.Join(dir, "foreign.pem"), m1.Read("admin.pem"), 0o644))
 	names := []string{"client", "app", "m1/server", "m1/peer"}
 	before := map[string]*x509.Certificate{}
 	for _, name := range names {
@@ -142,9 +142,9 @@ func TestCertsRenewAndClient(t *testing.T) {
 	}
 	for name, old := range before {
 		pair, err := tls.X509KeyPair(read(name+".pem"), read(name+".key"))
-		requireNoError(t, err)
+		harness.Must(t, err)
 		cert := pair.Leaf
-		requireNoError(t, cert.CheckSignatureFrom(parseCertificate(t, ca)))
+		harness.Must(t, cert.CheckSignatureFrom(parseCertificate(t, ca)))
 		if time.Until(cert.NotAfter) < 49*24*time.Hour || cert.SerialNumber.Cmp(old.SerialNumber) == 0 ||
 			fmt.Sprint(cert.Subject, cert.DNSNames, cert.IPAddresses, cert.ExtKeyUsage) !=
 				fmt.Sprint(old.Subject, old.DNSNames, old.IPAddresses, old.ExtKeyUsage) {
@@ -157,9 +157,9 @@ func TestCertsRenewAndClient(t *testing.T) {
 	certs(0, "client", "app")
 	app := m1.Client(m1)
 	_, err := app.UserAdd(context.Background(), "app", "password")
-	requireNoError(t, err)
-	requireNoError(t, os.Rename(m1.File("app.key"), m1.File("admin.key")))
-	requireNoError(t, os.Rename(m1.File("app.pem"), m1.File("admin.pem")))
+	harness.Must(t, err)
+	harness.Must(t, os.Rename(m1.File("app.key"), m1.File("admin.key")))
+	harness.Must(t, os.Rename(m1.File("app.pem"), m1.File("admin.pem")))
 	if err := harness.ManagedPut(m1.Client(m1), "key"); err == nil || !strings.Contains(err.Error(), "permission denied") {
 		t.Errorf("a put by a user without roles: %v", err)
 	}

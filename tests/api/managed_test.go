@@ -23,12 +23,12 @@ func TestManagedInitOverwritesNothing(t *testing.T) {
 	}
 	for _, name := range []string{"chorad.env", "etcdctl.env", "data/member/x", "cluster/x"} {
 		path := filepath.Join(h.Dir, name)
-		requireNoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
-		requireNoError(t, os.WriteFile(path, []byte("# comment\r\nETCD_NAME=old\r\n"), 0o600))
+		harness.Must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		harness.Must(t, os.WriteFile(path, []byte("# comment\r\nETCD_NAME=old\r\n"), 0o600))
 		unchanged := keepsFiles(t, path)
 		h.Fails("already", "init", "--name", "m1")
 		unchanged()
-		requireNoError(t, os.RemoveAll(h.Dir))
+		harness.Must(t, os.RemoveAll(h.Dir))
 	}
 	h.Run("init", "--name", "m1")
 	h.FinishSetup()
@@ -41,12 +41,12 @@ func TestManagedInitOverwritesNothing(t *testing.T) {
 	if err != nil || !status.Enabled {
 		t.Fatalf("authentication is not enabled: %v", err)
 	}
-	requireNoError(t, harness.ManagedPut(h.Client(h), "key"))
+	harness.Must(t, harness.ManagedPut(h.Client(h), "key"))
 	h.Fails("only voter", "remove", "m1")
 
 	// The settings still describe a new cluster.
 	h.Member.Kill()
-	requireNoError(t, os.RemoveAll(filepath.Join(h.Dir, "data")))
+	harness.Must(t, os.RemoveAll(filepath.Join(h.Dir, "data")))
 	h.Launch()
 	h.AwaitLog("this host ran the cluster's only member")
 }
@@ -67,7 +67,7 @@ func TestManagedReplace(t *testing.T) {
 	t.Parallel()
 	hosts := harness.StartManaged(t, 3)
 	m1, m2, m3 := hosts[0], hosts[1], hosts[2]
-	requireNoError(t, harness.ManagedPut(m1.Client(m1), "kept"))
+	harness.Must(t, harness.ManagedPut(m1.Client(m1), "kept"))
 	for pair, want := range map[string]int{"peer": 200, "admin": 0, "server": 0} {
 		if got := peerStatus(m2, m1.TLS("peer-ca", pair)); got != want {
 			t.Errorf("the peer port returned %d for %s.pem, want %d", got, pair, want)
@@ -78,7 +78,7 @@ func TestManagedReplace(t *testing.T) {
 
 	// The founder knew no other member when its settings were written.
 	m1.Member.Kill()
-	requireNoError(t, os.RemoveAll(filepath.Join(m1.Dir, "data")))
+	harness.Must(t, os.RemoveAll(filepath.Join(m1.Dir, "data")))
 	m1.Launch()
 	harness.RequireManaged(t, "kept", m1, m2, m3)
 
@@ -104,12 +104,12 @@ func TestManagedRemovesLeader(t *testing.T) {
 	hosts := harness.StartManaged(t, 2)
 	ctx := context.Background()
 	status, err := hosts[0].Client(hosts[0]).Status(ctx, "https://"+hosts[0].Port(0))
-	requireNoError(t, err)
+	harness.Must(t, err)
 	leader, other := hosts[0], hosts[1]
 	if status.Leader != status.Header.MemberId {
 		leader, other = other, leader
 	}
-	requireNoError(t, harness.ManagedPut(leader.Client(leader), "kept"))
+	harness.Must(t, harness.ManagedPut(leader.Client(leader), "kept"))
 	leader.Run("remove", leader.Name)
 	leader.AwaitLog("permanently removed")
 	log := leader.Member.Output()
@@ -124,7 +124,7 @@ func TestManagedRemovesLeader(t *testing.T) {
 func TestManagedJoinResumes(t *testing.T) {
 	t.Parallel()
 	m1 := harness.StartManaged(t, 1)[0]
-	requireNoError(t, harness.ManagedPut(m1.Client(m1), "kept"))
+	harness.Must(t, harness.ManagedPut(m1.Client(m1), "kept"))
 	m2 := harness.NewManagedHost(t, "m2")
 	token := m1.Invite("m2")
 	m2.Run("join", token)
@@ -137,7 +137,7 @@ func TestManagedJoinResumes(t *testing.T) {
 	} {
 		missing = append(missing, names...)
 		for _, name := range missing {
-			requireNoError(t, os.Remove(m2.File(name)))
+			harness.Must(t, os.Remove(m2.File(name)))
 		}
 		m2.Run("join", token)
 	}
@@ -147,7 +147,7 @@ func TestManagedJoinResumes(t *testing.T) {
 	third := m1.Invite("m3")
 	m3.Fails("another host is joining", "join", third, "--timeout", "5s")
 	list, err := m1.Client(m1).MemberList(context.Background())
-	requireNoError(t, err)
+	harness.Must(t, err)
 	for _, member := range list.Members {
 		if member.IsLearner {
 			m1.Run("remove", fmt.Sprintf("%x", member.ID))
@@ -173,9 +173,9 @@ func TestManagedJoinResumes(t *testing.T) {
 func TestManagedJoinNeedsReachableHost(t *testing.T) {
 	t.Parallel()
 	m1 := harness.StartManaged(t, 1)[0]
-	requireNoError(t, harness.ManagedPut(m1.Client(m1), "kept"))
+	harness.Must(t, harness.ManagedPut(m1.Client(m1), "kept"))
 	_, err := m1.Client(m1).AuthDisable(context.Background())
-	requireNoError(t, err)
+	harness.Must(t, err)
 	m2 := harness.NewManagedHost(t, "m2")
 	token := m1.Invite("m2")
 	m2.Run("join", token)
@@ -196,7 +196,7 @@ func TestManagedJoinNeedsReachableHost(t *testing.T) {
 	// A revoked certificate does not work as a server's either.
 	_, err = m1.Client(m1).RoleAdd(context.Background(),
 		"revoked-peer:"+parseCertificate(t, m2.Read("peer.pem")).Subject.CommonName)
-	requireNoError(t, err)
+	harness.Must(t, err)
 	m2.Member.Kill()
 	m2.Launch()
 	m1.AwaitLog(`"error":"the peer certificate is revoked"`)
@@ -219,5 +219,5 @@ func TestManagedConcurrentRemovals(t *testing.T) {
 	if first, second := <-codes, <-codes; first+second != 1 {
 		t.Errorf("exit codes %d and %d, but exactly one removal is safe", first, second)
 	}
-	requireNoError(t, harness.ManagedPut(m1.Client(m1), "key"))
+	harness.Must(t, harness.ManagedPut(m1.Client(m1), "key"))
 }

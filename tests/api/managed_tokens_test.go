@@ -76,7 +76,7 @@ func TestManagedTokens(t *testing.T) {
 		t.Fatalf("join from standard input: %s", r.Stderr)
 	}
 	file := filepath.Join(harness.TempDir(t), "token")
-	requireNoError(t, os.WriteFile(file, []byte(saved), 0o600))
+	harness.Must(t, os.WriteFile(file, []byte(saved), 0o600))
 	m2.Run("join", "--token-file", file)
 	m2.FinishSetup()
 	harness.NewManagedHost(t, "m2").Fails("already used", "join", token)
@@ -92,10 +92,10 @@ func TestManagedTokens(t *testing.T) {
 func requireNoSecrets(t *testing.T, token string, hosts ...*harness.ManagedHost) {
 	first := hosts[0]
 	stream, err := first.Client(first).Snapshot(context.Background())
-	requireNoError(t, err)
+	harness.Must(t, err)
 	snapshot, err := io.ReadAll(stream)
-	requireNoError(t, err)
-	requireNoError(t, os.WriteFile(filepath.Join(first.Dir, "data/snapshot"), snapshot, 0o600))
+	harness.Must(t, err)
+	harness.Must(t, os.WriteFile(filepath.Join(first.Dir, "data/snapshot"), snapshot, 0o600))
 	var keys [][]byte
 	for _, name := range []string{"ca.key", "peer-ca.key"} {
 		block, _ := pem.Decode(first.Read(name))
@@ -103,9 +103,9 @@ func requireNoSecrets(t *testing.T, token string, hosts ...*harness.ManagedHost)
 	}
 	for _, h := range hosts {
 		h.Member.Kill()
-		requireNoError(t, os.WriteFile(filepath.Join(h.Dir, "data/log"),
+		harness.Must(t, os.WriteFile(filepath.Join(h.Dir, "data/log"),
 			[]byte(h.Member.Output()), 0o600))
-		requireNoError(t, filepath.WalkDir(h.Dir, func(path string, entry fs.DirEntry, err error) error {
+		harness.Must(t, filepath.WalkDir(h.Dir, func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() {
 				return err
 			}
@@ -127,9 +127,9 @@ func requireNoSecrets(t *testing.T, token string, hosts ...*harness.ManagedHost)
 // returns all requests.
 func fakeJoinPort(at, from *harness.ManagedHost, pair string, ca []byte) func() string {
 	cert, err := tls.LoadX509KeyPair(from.File(pair+".pem"), from.File(pair+".key"))
-	requireNoError(at.T, err)
+	harness.Must(at.T, err)
 	port, err := harness.Listen(at.Port(3))
-	requireNoError(at.T, err)
+	harness.Must(at.T, err)
 	listener := tls.NewListener(port, &tls.Config{Certificates: []tls.Certificate{cert}})
 	var requests strings.Builder
 	var served sync.WaitGroup

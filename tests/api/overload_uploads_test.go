@@ -44,7 +44,7 @@ func TestOverloadSlowUploads(t *testing.T) {
 
 	// Together they exceed the budget, and each must still complete.
 	for _, conn := range conns {
-		succeeds(0, conn.SetDeadline(time.Now().Add(4*harness.Patience())))
+		harness.Must(t, conn.SetDeadline(time.Now().Add(4*harness.Patience())))
 		go func() { _, _ = io.WriteString(conn, body[first:]) }()
 	}
 	for _, conn := range conns {

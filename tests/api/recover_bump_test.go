@@ -28,7 +28,7 @@ func bumpSurvivor(t *testing.T) (*harness.Cluster, *harness.Server, []string) {
 	for _, s := range cluster.Members {
 		s.AddArgs("--wal-dir", filepath.Join(s.DataDir, "elsewhere"))
 	}
-	succeeds(0, cluster.Run())
+	harness.Must(t, cluster.Run())
 	s := follower(t, cluster)
 	store, early := filepath.Join(s.DataDir, "member/kv"), filepath.Join(harness.TempDir(t), "kv")
 	s.Shutdown(t)
@@ -43,7 +43,7 @@ func bumpSurvivor(t *testing.T) (*harness.Cluster, *harness.Server, []string) {
 		Then(clientv3.OpPut("compared", "yes")).Commit())
 	s.Shutdown(t)
 	cluster.Kill()
-	succeeds(0, os.RemoveAll(store))
+	harness.Must(t, os.RemoveAll(store))
 	copyDir(t, early, store)
 	for _, other := range cluster.Others(s) {
 		cluster.Forget(other)
@@ -88,7 +88,7 @@ func TestRecoverBumpReachesNewMembers(t *testing.T) {
 
 	// The WAL alone must not rebuild the store.
 	s.Kill()
-	succeeds(0, os.RemoveAll(filepath.Join(s.DataDir, "member/kv")))
+	harness.Must(t, os.RemoveAll(filepath.Join(s.DataDir, "member/kv")))
 	s.Restart(t)
 	requireKey(t, s, "later")
 	sameHashes(t, cluster)
@@ -140,7 +140,7 @@ func TestRecoverBumpsOnceAfterACrash(t *testing.T) {
 	s.AddArgs("--heartbeat-interval=10", "--election-timeout=100")
 
 	for nth, retired := 1, false; !retired; nth++ {
-		succeeds(0, os.RemoveAll(s.DataDir))
+		harness.Must(t, os.RemoveAll(s.DataDir))
 		copyDir(t, saved, s.DataDir)
 		s.SetEnv("LD_PRELOAD="+library, "FAULTIO_MATCH="+s.DataDir, "FAULTIO_OP=fsync,rename",
 			"FAULTIO_POWER="+s.DataDir, fmt.Sprint("FAULTIO_NTH=", nth))

@@ -25,14 +25,14 @@ import (
 // startWithPartition returns a function that cuts the first member off, or reconnects it.
 func startWithPartition(t *testing.T, args ...string) (*harness.Cluster, func(on bool)) {
 	cluster, proxies := proxiedCluster(t, 0, args...)
-	mustCall(t)(nil, cluster.Run())
+	harness.Must(t, cluster.Run())
 	return cluster, harness.Partition(t, proxies, memberID(t, cluster.Members[0]))
 }
 
 // bareConn sends none of the Go client's metadata, like Python's etcd3.
 func bareConn(t *testing.T, s *harness.Server) *grpc.ClientConn {
 	conn, err := grpc.NewClient(s.Endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	mustCall(t)(nil, err)
+	harness.Must(t, err)
 	t.Cleanup(func() { conn.Close() })
 	return conn
 }

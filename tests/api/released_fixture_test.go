@@ -128,7 +128,7 @@ func writeFixture(t *testing.T, commit string) {
 	writeFixtureStart(t, httpClient(t, etcd))
 	writeFixtureEnd(t, httpClient(t, etcd))
 	expected := fixtureContent(t, etcd)
-	mustCall(t)(nil, os.WriteFile(filepath.Join(dir, "expected.txt"),
+	harness.Must(t, os.WriteFile(filepath.Join(dir, "expected.txt"),
 		[]byte(strings.Join(expected, "\n")), 0o600))
 
 	s := harness.Start(t, harness.Options{Binary: releasedBinary(t, commit),

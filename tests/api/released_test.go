@@ -222,7 +222,7 @@ func TestReleasedClusterRejoin(t *testing.T) {
 	cluster := harness.NewCluster(t, harness.Options{}, "", old, old)
 	lost, upgraded, released := cluster.Members[0], cluster.Members[1], cluster.Members[2]
 	lost.SetArgs(autoRejoin)
-	mustCall(t)(nil, cluster.Run())
+	harness.Must(t, cluster.Run())
 	putOnce(t, lost, "before")
 	id := memberID(t, lost)
 	emptyMembers(t, lost)

@@ -494,7 +494,7 @@ func TestRepairNeedsFreeSpace(t *testing.T) {
 	ballast, err := os.Create(filepath.Join(disk, "ballast"))
 	mustCall(t)(ballast, errors.Join(err, syscall.Statfs(disk, &space)))
 	defer ballast.Close()
-	mustCall(t)(nil, syscall.Fallocate(int(ballast.Fd()), 0, 0, int64(space.Bavail)*space.Bsize-8<<20))
+	harness.Must(t, syscall.Fallocate(int(ballast.Fd()), 0, 0, int64(space.Bavail)*space.Bsize-8<<20))
 
 	damageKey(t, victim, "key")
 	readCode(t, victim, "key")
@@ -505,7 +505,7 @@ func TestRepairNeedsFreeSpace(t *testing.T) {
 		t.Error("the member restarted without room for a repair")
 	}
 
-	mustCall(t)(nil, ballast.Truncate(0))
+	harness.Must(t, ballast.Truncate(0))
 	awaitRepairs(t, victim, 1)
 	putOnce(t, victim, "after the repair")
 	requireNoAlarm(t, cluster)

@@ -21,7 +21,7 @@ func TestFrozenSnapshotRecipientIsAbandoned(t *testing.T) {
 		"--snapshot-count=100"}}, "")
 	sender, value := cluster.Members[0], strings.Repeat("x", valueBytes)
 	sender.DataDir = harness.Disk(t)
-	mustCall(t)(nil, cluster.Run())
+	harness.Must(t, cluster.Run())
 	client := httpClient(t, sender)
 	overwrite := func() {
 		for i := range keys {
@@ -43,13 +43,13 @@ func TestFrozenSnapshotRecipientIsAbandoned(t *testing.T) {
 		return true
 	})
 	succeeds(client.MemberAddAsLearner(timeout(t), []string{learner.PeerURL}))
-	mustCall(t)(nil, learner.Launch())
+	harness.Must(t, learner.Launch())
 	select {
 	case <-arrived:
 	case <-timeout(t).Done():
 		t.Fatal("the leader has sent no snapshot")
 	}
-	mustCall(t)(nil, learner.Signal(syscall.SIGSTOP))
+	harness.Must(t, learner.Signal(syscall.SIGSTOP))
 	defer learner.Kill()
 
 	for range rounds {

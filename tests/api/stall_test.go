@@ -113,14 +113,14 @@ func TestStallBesideEtcdFollowers(t *testing.T) {
 	cluster := harness.NewCluster(t, harness.Options{}, "", etcd, etcd)
 	first := cluster.Members[0]
 	slow := delaySyncs(t, "wal", time.Hour, first)
-	mustCall(t)(nil, cluster.Run())
+	harness.Must(t, cluster.Run())
 	lead(t, cluster, first)
 	client := httpClient(t, first)
 	// A read makes the followers respond to a heartbeat.
 	mustCall(t)(client.Get(timeout(t), "key"))
 	slow(first, true)
 	for _, s := range cluster.Others(first) {
-		mustCall(t)(nil, s.Signal(syscall.SIGSTOP))
+		harness.Must(t, s.Signal(syscall.SIGSTOP))
 	}
 	began := time.Now()
 	go func() { _, _ = client.Put(t.Context(), "key", "") }()
@@ -240,7 +240,7 @@ func TestStallUnderAnEtcdLeader(t *testing.T) {
 	cluster := harness.NewCluster(t, harness.Options{}, harness.Tool(t, "etcd"), "", "")
 	first, stalled := cluster.Members[0], cluster.Members[1]
 	slow := delaySyncs(t, "wal", time.Hour, stalled)
-	mustCall(t)(nil, cluster.Run())
+	harness.Must(t, cluster.Run())
 	lead(t, cluster, first)
 	putOfSize(t, httpClient(t, stalled), 1)
 	sameHashes(t, cluster)

@@ -79,11 +79,11 @@ func TestStartupRepairDoesNotHideLostWALTail(t *testing.T) {
 			storeKey(t, httpClient(t, s), "key", s)
 			damageStopped(t, s, "key")
 			if pending {
-				mustCall(t)(nil, os.WriteFile(filepath.Join(s.DataDir, "member/repair/pending"), nil, 0o600))
+				harness.Must(t, os.WriteFile(filepath.Join(s.DataDir, "member/repair/pending"), nil, 0o600))
 			}
 			segment := succeeds(os.ReadFile(firstSegmentOf(s)))
 			at := bytes.Index(segment, []byte(repairValue("key")))
-			mustCall(t)(nil, os.Truncate(firstSegmentOf(s), int64(at)))
+			harness.Must(t, os.Truncate(firstSegmentOf(s), int64(at)))
 
 			launchMembers(t, s)
 			requireExitStatus1(t, s)
@@ -100,7 +100,7 @@ func TestStartupRepairsStoreWithDamagedTermKey(t *testing.T) {
 	storeKey(t, httpClient(t, s), "key", s)
 	s.Kill()
 	data := succeeds(os.ReadFile(storeFileOf(s)))
-	mustCall(t)(nil, os.WriteFile(storeFileOf(s), bytes.ReplaceAll(data, []byte("term\x00"), []byte("tern\x00")), 0o600))
+	harness.Must(t, os.WriteFile(storeFileOf(s), bytes.ReplaceAll(data, []byte("term\x00"), []byte("tern\x00")), 0o600))
 	launchMembers(t, s)
 	awaitLogs(t, "repaired the store", s)
 }
@@ -151,7 +151,7 @@ func TestStartupUnrepairableStoreStaysLocal(t *testing.T) {
 		runWithKey(t, cluster, false)
 		storeKey(t, httpClient(t, victim), "key", victim)
 		var space syscall.Statfs_t
-		mustCall(t)(nil, syscall.Statfs(disk, &space))
+		harness.Must(t, syscall.Statfs(disk, &space))
 		mustRun(t, "fallocate", "-l", fmt.Sprint(int64(space.Bavail)*space.Bsize-8<<20),
 			filepath.Join(disk, "ballast"))
 		damageKey(t, victim, "key")

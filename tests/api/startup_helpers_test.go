@@ -64,11 +64,11 @@ func runWithKey(t *testing.T, cluster *harness.Cluster, separateWAL bool) *harne
 	t.Helper()
 	for _, s := range cluster.Members {
 		if separateWAL {
-			mustCall(t)(nil, os.Mkdir(separateWALOf(s), 0o700))
+			harness.Must(t, os.Mkdir(separateWALOf(s), 0o700))
 			s.AddArgs(walDirFlag(s)...)
 		}
 	}
-	mustCall(t)(nil, cluster.Run())
+	harness.Must(t, cluster.Run())
 	awaitSources(t, cluster)
 	putOnce(t, cluster.Members[0], "before")
 	requireVoters(t, cluster, "before")
@@ -128,14 +128,14 @@ func copyVolume(t *testing.T, s *harness.Server) string {
 func replaceVolume(t *testing.T, s *harness.Server, copied string) {
 	t.Helper()
 	s.Kill()
-	mustCall(t)(nil, errors.Join(os.RemoveAll(volumeOf(s)), os.Rename(copied, volumeOf(s))))
+	harness.Must(t, errors.Join(os.RemoveAll(volumeOf(s)), os.Rename(copied, volumeOf(s))))
 }
 
 func emptyVolume(t *testing.T, s *harness.Server) {
 	t.Helper()
 	emptyMembers(t, s)
 	if wal := separateWALOf(s); pathExists(wal) {
-		mustCall(t)(nil, errors.Join(os.RemoveAll(wal), os.Mkdir(wal, 0o700)))
+		harness.Must(t, errors.Join(os.RemoveAll(wal), os.Mkdir(wal, 0o700)))
 	}
 }
 
@@ -315,12 +315,5 @@ func requireWritesContinue(t *testing.T, at *harness.Server) {
 			t.Fatalf("alarms: %v", list.Alarms)
 		}
 		putOnce(t, at, "continued")
-	}
-}
-
-func requireNoError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

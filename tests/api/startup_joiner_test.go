@@ -68,8 +68,8 @@ func TestStartupRejoinDiscardsReceivedSnapshot(t *testing.T) {
 	emptyVolume(t, s)
 	crashAtRename(t, s, "member/rejoin")
 	snapshot := filepath.Join(s.DataDir, "member/snap/0000000000000064.snap.db")
-	mustCall(t)(nil, os.MkdirAll(filepath.Dir(snapshot), 0o700))
-	mustCall(t)(nil, os.WriteFile(snapshot, []byte("never read"), 0o600))
+	harness.Must(t, os.MkdirAll(filepath.Dir(snapshot), 0o700))
+	harness.Must(t, os.WriteFile(snapshot, []byte("never read"), 0o600))
 
 	launchMembers(t, s)
 	requireNewID(t, cluster, s, id, "before")
@@ -88,14 +88,14 @@ func TestStartupDamagedJoinerRejoinsAgain(t *testing.T) {
 	s := cluster.Members[2]
 	others := &harness.Cluster{Members: cluster.Others(s)}
 	for _, other := range others.Members {
-		mustCall(t)(nil, other.Launch())
+		harness.Must(t, other.Launch())
 	}
 	putOnce(t, others.Members[0], "before")
 	awaitHistory(t, others)
 
 	// With another token, the member cannot take the founder's ID, so it rejoins.
 	s.AddArgs("--initial-cluster-token=other")
-	mustCall(t)(nil, os.WriteFile(s.LogPath, nil, 0o600))
+	harness.Must(t, os.WriteFile(s.LogPath, nil, 0o600))
 	crashAtRename(t, s, "member/wal/identity")
 	zeroBytes(t, storeFileOf(s), 0, 8192)
 	launchMembers(t, s)
@@ -136,11 +136,11 @@ func TestStartupRejoinFindsLaterLeader(t *testing.T) {
 	emptyVolume(t, s)
 	launchMembers(t, s)
 	awaitLogs(t, "rejoining the cluster under a new member id", s)
-	mustCall(t)(nil, s.Signal(syscall.SIGSTOP))
+	harness.Must(t, s.Signal(syscall.SIGSTOP))
 	later := addedMember(t, cluster, other, "")
 	lead(t, &harness.Cluster{Members: cluster.Others(s)}, later)
 
-	mustCall(t)(nil, s.Signal(syscall.SIGCONT))
+	harness.Must(t, s.Signal(syscall.SIGCONT))
 	requireNewID(t, cluster, s, id, "before")
 }
 

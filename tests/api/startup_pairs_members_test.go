@@ -81,7 +81,7 @@ func TestStartupEarlyCallsOutlastRequestTimeout(t *testing.T) {
 	const delay = 7 * time.Second
 	cluster := harness.NewCluster(t, harness.Options{Args: fastElections}, three...)
 	first := cluster.Members[0]
-	mustCall(t)(nil, first.Launch())
+	harness.Must(t, first.Launch())
 	awaitClientPort(t, first)
 	ctx, cancel := context.WithTimeout(context.Background(), delay+harness.Patience())
 	defer cancel()
@@ -97,9 +97,9 @@ func TestStartupEarlyCallsOutlastRequestTimeout(t *testing.T) {
 	case <-time.After(delay):
 	}
 	for _, s := range cluster.Others(first) {
-		mustCall(t)(nil, s.Launch())
+		harness.Must(t, s.Launch())
 	}
-	mustCall(t)(nil, errors.Join(<-results, <-results))
+	harness.Must(t, errors.Join(<-results, <-results))
 }
 
 // The seed's --initial-cluster names only itself, so it founds a second cluster when emptied.

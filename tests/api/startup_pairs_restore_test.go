@@ -27,7 +27,7 @@ func restoreMembers(t *testing.T, file string, members []*harness.Server, args .
 func launchAndPut(t *testing.T, key string, members ...*harness.Server) {
 	t.Helper()
 	launchMembers(t, members...)
-	mustCall(t)(nil, (&harness.Cluster{Members: members}).WaitReady())
+	harness.Must(t, (&harness.Cluster{Members: members}).WaitReady())
 	putOnce(t, members[0], key)
 }
 

@@ -137,7 +137,7 @@ func TestStartupKeepsLastStoreBesideEmptyCluster(t *testing.T) {
 	s, others := cluster.Members[0], cluster.Members[1:]
 	storeKey(t, httpClient(t, s), "key", s)
 	cluster.Kill()
-	mustCall(t)(nil, os.RemoveAll(separateWALOf(s)))
+	harness.Must(t, os.RemoveAll(separateWALOf(s)))
 	for _, other := range others {
 		emptyVolume(t, other)
 	}
@@ -163,7 +163,7 @@ func TestStartupReplacesStoreOfEarlierCluster(t *testing.T) {
 	storeKey(t, httpClient(t, s), "earlier", s)
 	cluster.Kill()
 	earlier := s.DataDir + ".earlier"
-	mustCall(t)(nil, os.Rename(s.DataDir, earlier))
+	harness.Must(t, os.Rename(s.DataDir, earlier))
 	for _, member := range cluster.Members {
 		emptyVolume(t, member)
 	}
@@ -172,7 +172,7 @@ func TestStartupReplacesStoreOfEarlierCluster(t *testing.T) {
 	putSeries(t, s, "later/", 30, 10)
 
 	emptyMembers(t, s)
-	mustCall(t)(nil, os.Rename(earlier, s.DataDir))
+	harness.Must(t, os.Rename(earlier, s.DataDir))
 	launchMembers(t, s)
 	requireVoters(t, cluster, "later/29")
 	requireKeyAbsent(t, s, "earlier")
@@ -188,7 +188,7 @@ func TestStartupNoticesLateWALMount(t *testing.T) {
 	cluster.Kill()
 	for _, s := range late {
 		wal := separateWALOf(s)
-		mustCall(t)(nil, errors.Join(os.Rename(wal, wal+".volume"), os.Mkdir(wal+".empty", 0o700),
+		harness.Must(t, errors.Join(os.Rename(wal, wal+".volume"), os.Mkdir(wal+".empty", 0o700),
 			os.Symlink(wal+".empty", wal)))
 	}
 	launchMembers(t, cluster.Members...)
@@ -196,7 +196,7 @@ func TestStartupNoticesLateWALMount(t *testing.T) {
 
 	for _, s := range late {
 		wal := separateWALOf(s)
-		mustCall(t)(nil, errors.Join(os.Symlink(wal+".volume", wal+".link"), os.Rename(wal+".link", wal)))
+		harness.Must(t, errors.Join(os.Symlink(wal+".volume", wal+".link"), os.Rename(wal+".link", wal)))
 	}
 	for _, s := range late {
 		awaitCondition(t, s, "it is ready", func() bool {

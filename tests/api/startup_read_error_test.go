@@ -48,7 +48,7 @@ func TestStartupRepairFailsOnUnreadableStore(t *testing.T) {
 	t.Parallel()
 	s := follower(t, clusterWithHistory(t, false))
 	s.Kill()
-	mustCall(t)(nil, os.WriteFile(filepath.Join(s.DataDir, "member/repair/pending"), nil, 0o600))
+	harness.Must(t, os.WriteFile(filepath.Join(s.DataDir, "member/repair/pending"), nil, 0o600))
 	s.SetEnv("LD_PRELOAD="+faultLibrary(t), "FAULTIO_OP=open", "FAULTIO_NTH=1",
 		"FAULTIO_STICKY=1", "FAULTIO_ERRNO=EIO", "FAULTIO_MATCH=member/kv/data.mdb")
 	launchMembers(t, s)
@@ -60,8 +60,8 @@ func TestStartupSkipsDirectoryThatCannotBeSynced(t *testing.T) {
 	s := harness.Start(t, harness.Options{})
 	s.Kill()
 	repair := filepath.Join(s.DataDir, "member/repair")
-	mustCall(t)(nil, os.RemoveAll(repair))
-	mustCall(t)(nil, os.Symlink("unmounted", repair))
+	harness.Must(t, os.RemoveAll(repair))
+	harness.Must(t, os.Symlink("unmounted", repair))
 	s.Restart(t)
 	putOnce(t, s, "after")
 }

@@ -73,7 +73,7 @@ func withdrawRecovery(t *testing.T, s *harness.Server) {
 	t.Helper()
 	launchMembers(t, s)
 	requireStartupFailure(t, s, "a quorum of the old members is serving", "recovery.pending")
-	mustCall(t)(nil, os.Remove(filepath.Join(s.DataDir, "member/recovery.pending")))
+	harness.Must(t, os.Remove(filepath.Join(s.DataDir, "member/recovery.pending")))
 }
 
 func TestStartupRefusesRecoveryBesideQuorum(t *testing.T) {
@@ -215,7 +215,7 @@ func volumeChecksums(t *testing.T, s *harness.Server) map[string]uint32 {
 	t.Helper()
 	sums := map[string]uint32{}
 	volume := os.DirFS(volumeOf(s))
-	mustCall(t)(nil, fs.WalkDir(volume, ".", func(path string, entry fs.DirEntry, err error) error {
+	harness.Must(t, fs.WalkDir(volume, ".", func(path string, entry fs.DirEntry, err error) error {
 		// Opening the store rewrites its files.
 		if err != nil || entry.IsDir() || strings.Contains(path, "/kv/") {
 			return err

@@ -140,7 +140,7 @@ func TestStartupKeepsWALThatWasNotMounted(t *testing.T) {
 
 	// No WAL can be created behind a dangling link.
 	wal := separateWALOf(s)
-	mustCall(t)(nil, errors.Join(os.Rename(wal, wal+".unmounted"), os.Symlink("missing/wal", wal)))
+	harness.Must(t, errors.Join(os.Rename(wal, wal+".unmounted"), os.Symlink("missing/wal", wal)))
 	launchMembers(t, s)
 	awaitCondition(t, s, "it exits or waits", func() bool {
 		return !s.Alive() || strings.Contains(s.Log(), rejoinWaitLog)
@@ -148,7 +148,7 @@ func TestStartupKeepsWALThatWasNotMounted(t *testing.T) {
 	s.Kill()
 
 	leaveOneWithoutLeader(t, others)
-	mustCall(t)(nil, errors.Join(os.Remove(wal), os.Rename(wal+".unmounted", wal)))
+	harness.Must(t, errors.Join(os.Remove(wal), os.Rename(wal+".unmounted", wal)))
 	launchMembers(t, s)
 	awaitCondition(t, s, "it is live", func() bool { return passesProbe(s, "/livez") })
 	launchMembers(t, others[1])
@@ -167,10 +167,10 @@ func moveBackFromLost(t *testing.T, s *harness.Server) (requireKept func()) {
 	requireDataInLost(t, s)
 
 	member := filepath.Join(s.DataDir, "member")
-	mustCall(t)(nil, errors.Join(os.RemoveAll(member),
+	harness.Must(t, errors.Join(os.RemoveAll(member),
 		os.Rename(filepath.Join(s.DataDir, "lost/member"), member)))
 	if wal := separateWALOf(s); pathExists(wal) {
-		mustCall(t)(nil, errors.Join(os.Rename(filepath.Join(wal, "lost"), wal+".old"),
+		harness.Must(t, errors.Join(os.Rename(filepath.Join(wal, "lost"), wal+".old"),
 			os.RemoveAll(wal), os.Rename(wal+".old", wal)))
 	}
 	flip(t, identity, 30)

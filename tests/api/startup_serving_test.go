@@ -45,7 +45,7 @@ var localCalls = map[string]func(context.Context, *grpc.ClientConn) *pb.Response
 func requireSilentUntilCaughtUp(t *testing.T, s *harness.Server, stopped ...*harness.Server) {
 	t.Helper()
 	const revision = 2
-	mustCall(t)(nil, s.Launch())
+	harness.Must(t, s.Launch())
 	awaitClientPort(t, s)
 	ctx, cancel := context.WithTimeout(context.Background(), observationTime+harness.Patience())
 	var clients sync.WaitGroup
@@ -99,7 +99,7 @@ func TestStartupPutBeforeFirstElection(t *testing.T) {
 	t.Parallel()
 	cluster := harness.NewCluster(t, harness.Options{}, three...)
 	first := cluster.Members[0]
-	mustCall(t)(nil, first.Launch())
+	harness.Must(t, first.Launch())
 	awaitClientPort(t, first)
 	conn, ctx := plain(t, first), timeout(t)
 	result := make(chan error, 1)
@@ -112,9 +112,9 @@ func TestStartupPutBeforeFirstElection(t *testing.T) {
 		t.Log("the connection is not ready before the first election")
 	}
 	for _, s := range cluster.Others(first) {
-		mustCall(t)(nil, s.Launch())
+		harness.Must(t, s.Launch())
 	}
-	mustCall(t)(nil, <-result)
+	harness.Must(t, <-result)
 	requireVoters(t, cluster, "early")
 }
 

@@ -32,7 +32,7 @@ func forgetHistoryID(t *testing.T, s *harness.Server) {
 			return []byte("history=0 term=0")
 		})
 		text = fmt.Appendf(text, "crc=%08x\n", crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli)))
-		mustCall(t)(nil, os.WriteFile(path, text, 0o600))
+		harness.Must(t, os.WriteFile(path, text, 0o600))
 	}
 }
 
