@@ -165,6 +165,12 @@ bool standing_note_admission(struct standing *standing, uint64_t from,
 /* A rejoin has found only peers with another cluster id. */
 void standing_note_other_cluster(struct standing *standing);
 
+/* ---- new_peers.c ---- */
+
+/* This member joins without data. `listed` is a peer's member list, or empty. */
+void standing_note_join(struct standing *standing,
+                        const struct cluster_list *listed);
+
 /* ---- peer_copies.c: two processes with the id of another member ---- */
 
 #define STANDING_PROCESS_PATH "/chorad/process"

@@ -8,14 +8,9 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/log_rate.h"
-#include "chorad/base/units.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-#define LOG_EVERY_NS (10 * NS_PER_S)
-/* Running members connect to a newly started member well within this time. */
-#define FIRST_CONTACT_NS (3 * NS_PER_S)
 
 /* Returns whether the identity changed. */
 static bool refresh_identity(struct standing *standing)
@@ -178,7 +173,7 @@ static bool read_peer_identity(struct standing *standing, uint64_t from,
         return true;
     note_conflict(standing, peer);
     if (log_rate_is_due(&standing->conflict_log_ns, clock_mono_ns(),
-                        LOG_EVERY_NS))
+                        STANDING_LOG_EVERY_NS))
         log_conflict(standing, from, peer, member);
     return false;
 }
@@ -193,44 +188,6 @@ static void merge_identity(struct standing *standing, uint64_t from,
     }
 }
 
-/* Deferred peers count, because a majority may need several of them. */
-static bool reaches_majority(const struct standing *standing)
-{
-    const struct raft_ids *voters = &standing->engine->conf.voters;
-    size_t reached = 0;
-
-    for (size_t i = 0; i < voters->count; i++)
-        reached +=
-            voters->ids[i] == standing->domain->member_id ||
-            raft_ids_has(&standing->deferred_ids, voters->ids[i]) ||
-            peers_active_since(standing->remote->peers, voters->ids[i]) != 0;
-    return reached > voters->count / 2;
-}
-
-/* Returns whether a new peer has to wait until this member reaches a majority
- * (chorad/identity.h). That delays an election only briefly, because an election
- * needs a majority too. */
-static bool defer_new_peer(struct standing *standing, uint64_t from,
-                           const struct identity *peer)
-{
-    const struct engine *engine = standing->engine;
-
-    if (engine->leader == RAFT_NONE &&
-        raft_ids_has(&standing->remote->peer_ids, from) &&
-        identity_directory(&standing->identity, from) == 0 && peer->is_new) {
-        /* The set is emptied regularly, so that stopped peers leave it. */
-        if (clock_mono_ns() >= standing->deferred_ends_ns) {
-            raft_ids_close(&standing->deferred_ids);
-            standing->deferred_ends_ns = clock_mono_ns() + FIRST_CONTACT_NS;
-        }
-        raft_ids_add(&standing->deferred_ids, from);
-        if (!reaches_majority(standing))
-            return true;
-    }
-    raft_ids_remove(&standing->deferred_ids, from);
-    return false;
-}
-
 enum peers_verdict standing_admit_peer(struct standing *standing, uint64_t from,
                                        const char *text)
 {
@@ -243,16 +200,8 @@ enum peers_verdict standing_admit_peer(struct standing *standing, uint64_t from,
         return PEERS_ACCEPT;
     if (!read_peer_identity(standing, from, bytes_of_string(text), &peer))
         return PEERS_CONFLICT;
-    if (defer_new_peer(standing, from, &peer)) {
-        /* A member that has just started may not know the voters yet. */
-        if (standing->engine->conf.voters.count > 0 &&
-            log_rate_is_due(&standing->deferral_log_ns, clock_mono_ns(),
-                            LOG_EVERY_NS))
-            log_warn("a new member has to wait, because too few voters are "
-                     "reachable for a quorum; start the other members",
-                     LOG_HEX("remote-peer-id", from));
+    if (standing_defer_new_peer(standing, from, &peer))
         return PEERS_RETRY;
-    }
     merge_identity(standing, from, &peer);
     if (identity_directory(&standing->identity, from) != 0 &&
         identity_directory(&standing->saved_identity, from) == 0 &&
@@ -280,7 +229,7 @@ void standing_check_identity(struct standing *standing)
     standing_save_identity_later(standing);
     if (identity_awaited(&standing->identity) != 0 &&
         log_rate_is_due(&standing->waiting_log_ns, clock_mono_ns(),
-                        LOG_EVERY_NS))
+                        STANDING_LOG_EVERY_NS))
         log_info("waiting for every initial member to start with an empty data "
                  "directory (--bootstrap-require-all)",
                  LOG_HEX("missing-member-id",

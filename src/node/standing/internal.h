@@ -3,7 +3,12 @@
 #ifndef CHORAD_NODE_STANDING_INTERNAL_H
 #define CHORAD_NODE_STANDING_INTERNAL_H
 
+#include "chorad/base/units.h"
 #include "node/standing.h"
+
+#define STANDING_LOG_EVERY_NS (10 * NS_PER_S)
+/* Running members connect to a newly started member well within this time. */
+#define FIRST_CONTACT_NS (3 * NS_PER_S)
 
 struct peer_process;
 
@@ -57,12 +62,16 @@ struct standing {
     /* This member started empty and founded a cluster alone. A peer of an older cluster
      * reached it before its first write, or within 3 s of its startup. */
     bool founded_beside;
-    struct raft_ids deferred_ids; /* new peers that wait to be recorded */
-    uint64_t deferred_ends_ns;
     uint64_t conflict_log_ns; /* when each warning may be logged again */
     uint64_t waiting_log_ns;
-    uint64_t deferral_log_ns;
     struct metric *conflicts;
+
+    /* new_peers.c */
+    struct raft_ids deferred_ids; /* new peers that wait to be recorded */
+    uint64_t deferred_ends_ns;
+    uint64_t deferral_log_ns;
+    bool
+        joins_unused_cluster; /* it was founded or restored, but has not served */
 
     /* removal.c */
     enum own_removal removal;
@@ -123,6 +132,12 @@ bool standing_choose_first_history(struct standing *standing);
 
 /* Call it on every tick. */
 void standing_check_identity(struct standing *standing);
+
+/* ---- new_peers.c ---- */
+
+/* Returns whether the peer has to wait before its directory id is recorded. */
+bool standing_defer_new_peer(struct standing *standing, uint64_t from,
+                             const struct identity *peer);
 
 /* ---- peer_copies.c ---- */
 

@@ -192,6 +192,7 @@ static int conclude_startup(struct boot *boot, const struct startup_row *row,
     case ACTION_REJOIN:
         return begin_rejoin(boot, row, msg);
     case ACTION_JOIN:
+        standing_note_join(boot->startup->standing, &boot->report.members);
         if (startup_is(&boot->facts, PEERS_ADDED))
             report_to_join(&boot->report, config, boot->start);
         if (config->join != NULL)
