@@ -4,7 +4,7 @@
 #include <string.h>
 
 /* A proxy may add or remove TLS, so differing schemes are no error once another
- * member has connected. */
+ * member has connected. The only voter serves even if no learner can dial it. */
 const char *members_listener_mismatch(const struct members *members)
 {
     const struct node_config *config = members->config;
@@ -12,7 +12,8 @@ const char *members_listener_mismatch(const struct members *members)
         cluster_find(members->domain->cluster, members->domain->member_id);
 
     if (self == NULL || standing_was_dialed(members->standing) ||
-        members->remote.peer_ids.count == 0)
+        members->remote.peer_ids.count == 0 ||
+        engine_is_sole_voter(members->engine))
         return NULL;
     for (char **url = self->peer_urls; *url != NULL; url++) {
         bool has_tls =
