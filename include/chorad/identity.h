@@ -46,7 +46,8 @@
  * backup-encrypted=1. The file never has the field new=1.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
- * the WAL is on another volume. A restore writes one without entries there. */
+ * the WAL is on another volume, and replaces a missing file. A restore writes one without
+ * entries there. */
 #ifndef CHORAD_IDENTITY_H
 #define CHORAD_IDENTITY_H
 

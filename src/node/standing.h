@@ -102,8 +102,7 @@ bool standing_has_no_data(const struct standing *standing);
 const struct identity *standing_identity(const struct standing *standing);
 /* Returns what the file is known to contain. */
 const struct identity *standing_saved_identity(const struct standing *standing);
-/* Reads the identity, or creates one. `term` is that of the WAL's hard state. Borrows
- * `wal_dir`. */
+/* Reads the identity, or creates one. `term` is that of the WAL's hard state. */
 int standing_load_identity(struct standing *standing, const char *wal_dir,
                            const struct cluster_start *start, uint64_t term,
                            struct errmsg *msg);
@@ -118,7 +117,11 @@ void standing_note_backup(struct standing *standing, uint64_t url_sum,
 
 /* Removes the file. A new WAL must not inherit the identity of a lost one. */
 int standing_drop_identity(const char *dir, struct errmsg *msg);
-int standing_mark_wal_lost(const char *wal_dir, uint64_t member_id,
+/* If the file is missing, as after a move of only the WAL's segments, restores it from the
+ * data directory. Returns 0 if that has none for this member either. */
+int standing_restore_identity(const struct node_config *config,
+                              uint64_t member_id, struct errmsg *msg);
+int standing_mark_wal_lost(const struct node_config *config, uint64_t member_id,
                            struct errmsg *msg);
 /* Has no effect on a member that knows no peer's directory. */
 int standing_mark_wal_unchecked(const char *wal_dir, uint64_t member_id,

@@ -169,7 +169,10 @@ func TestRejoinAfterDamage(t *testing.T) {
 				os.WriteFile(image, nil, 0o600))
 		}},
 		{"damaged identity", func(dataDir, wal string) error { return flip(filepath.Join(wal, "identity"), 30) }},
-		{"lost identity", func(dataDir, wal string) error { return os.Remove(filepath.Join(wal, "identity")) }},
+		{"lost identity and its copy", func(dataDir, wal string) error {
+			return errors.Join(os.Remove(filepath.Join(wal, "identity")),
+				os.Remove(filepath.Join(dataDir, "member/kv/identity")))
+		}},
 	}
 	for _, separate := range []bool{false, true} {
 		t.Run(fmt.Sprint("separate WAL directory ", separate), func(t *testing.T) {

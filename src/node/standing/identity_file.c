@@ -4,7 +4,6 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
-#include "chorad/data_dir.h"
 
 #include <stdlib.h>
 
@@ -12,25 +11,12 @@
     "remove this member with `etcdctl member remove`, empty its data "         \
     "directory and add it again"
 
-/* A failure to write the store's copy is ignored. That copy serves checks at
- * startup (startup/inspect.c), and the member can run without it. */
-static int write_identity(const struct standing *standing,
-                          const struct identity *identity, struct errmsg *msg)
-{
-    struct data_path kv_dir = data_path(standing->config->data_dir, DATA_STORE);
-    int err = identity_write_file(standing->wal_dir, identity, msg);
-
-    if (err == 0)
-        (void)identity_write_file(kv_dir.text, identity, NULL);
-    return err;
-}
-
 int standing_save_identity(struct standing *standing, struct errmsg *msg)
 {
     int err;
 
     CHECK(!standing->saving_identity);
-    err = write_identity(standing, &standing->identity, msg);
+    err = standing_write_identity(standing->config, &standing->identity, msg);
     if (err == 0) {
         standing->saved_identity = standing->identity;
         standing->identity_changed = false;
@@ -50,7 +36,8 @@ static void run_identity_save(struct node_work *work)
 {
     struct identity_save *save = container_of(work, struct identity_save, work);
 
-    save->err = write_identity(save->standing, &save->identity, &save->msg);
+    save->err = standing_write_identity(save->standing->config, &save->identity,
+                                        &save->msg);
 }
 
 static void end_identity_save(struct node_work *work)
@@ -131,7 +118,6 @@ int standing_load_identity(struct standing *standing, const char *wal_dir,
     int err;
 
     CHECK(standing->engine->raft == NULL);
-    standing->wal_dir = wal_dir;
     standing->started_empty = mvcc_revision(standing->domain->mvcc) == 1;
     err = read_identity(standing, wal_dir, msg);
     if (err < 0 && err != ERR_NOTFOUND)

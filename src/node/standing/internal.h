@@ -53,7 +53,6 @@ struct standing {
     struct identity saved_identity;
     bool identity_changed; /* since the last save began */
     bool saving_identity;  /* on a worker */
-    const char *wal_dir;
     bool started_empty;
 
     /* directory_check.c */
@@ -118,6 +117,13 @@ bool standing_has_no_history(const struct standing *standing);
 int standing_save_identity(struct standing *standing, struct errmsg *msg);
 /* Saves a changed identity on a worker, so that a slow disk does not stall the loop. */
 void standing_save_identity_later(struct standing *standing);
+
+/* ---- identity_edit.c ---- */
+
+/* Writes the file and the store's copy of it. Any thread. */
+int standing_write_identity(const struct node_config *config,
+                            const struct identity *identity,
+                            struct errmsg *msg);
 
 /* ---- history_id.c ---- */
 

@@ -230,6 +230,26 @@ static int inspect_identity(struct boot *boot, struct errmsg *msg)
     return 0;
 }
 
+static bool wal_lacks_applied_entry(const struct boot *boot,
+                                    struct errmsg *cause)
+{
+    return boot->applied > boot->log.snapshot.index &&
+           wal_contents_check_applied(&boot->log, boot->applied,
+                                      boot->applied_term, cause) < 0;
+}
+
+/* The directory id stands for all that the member has acknowledged, so an empty
+ * or outdated WAL must not get it. */
+static int complete_wal_dir(const struct boot *boot, struct errmsg *msg)
+{
+    struct errmsg cause;
+
+    if (boot_log_is_empty(boot) || wal_lacks_applied_entry(boot, &cause))
+        return 0;
+    return standing_restore_identity(boot->startup->config,
+                                     boot->log.metadata.node_id, msg);
+}
+
 static int check_log_fits(struct boot *boot, struct errmsg *msg)
 {
     const struct startup *startup = boot->startup;
@@ -241,9 +261,7 @@ static int check_log_fits(struct boot *boot, struct errmsg *msg)
                        "a rejoin has moved part of the WAL in %s to lost/: "
                        "start the member with --auto-rejoin",
                        startup->wal_dir);
-    if (boot->applied > first &&
-        wal_contents_check_applied(&boot->log, boot->applied,
-                                   boot->applied_term, &cause) < 0)
+    if (wal_lacks_applied_entry(boot, &cause))
         return err_set(
             msg, ERR_CORRUPT,
             "the WAL in %s has lost entries that the store in %s has applied: "
@@ -299,6 +317,8 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
         (void)inspect_identity(boot, NULL);
     if (err == 0)
         err = rejoin_load(startup->rejoin, boot->log.metadata.node_id, msg);
+    if (err == 0)
+        err = complete_wal_dir(boot, msg);
     if (err < 0)
         return err;
     err = inspect_identity(boot, msg);

@@ -118,7 +118,7 @@ int boot_refuse_recovery(const struct boot *boot, const char *reason,
     int err = 0;
 
     if (has_begun)
-        err = standing_mark_wal_lost(startup->wal_dir,
+        err = standing_mark_wal_lost(startup->config,
                                      boot->log.metadata.node_id, msg);
     free(plan);
     return err < 0 ? err
