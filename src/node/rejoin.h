@@ -18,7 +18,12 @@
  *
  * The membership is the leader's only state, so any leader continues a rejoin. The
  * joiner takes no part in Raft until the leader has sent it the cluster's identity:
- * otherwise it could learn the directory id of another emptied member. */
+ * otherwise it could learn the directory id of another emptied member.
+ *
+ * Invariants
+ *   - The joiner sends, and the leader serves, one request at a time.
+ *   - Only a leader whose linearizable read has succeeded proposes a step, and only for
+ *     the member that was confirmed. It never removes itself. */
 #ifndef CHORAD_NODE_REJOIN_H
 #define CHORAD_NODE_REJOIN_H
 

@@ -3,7 +3,14 @@
  * out the action. No other module starts a repair, a rejoin or a new cluster.
  *
  * A running member never changes its data. It records what it has found, in the identity,
- * the repair marker or rejoin.pending, and restarts. The next startup decides again. */
+ * the repair marker or rejoin.pending, and restarts. The next startup decides again.
+ *
+ * Invariants
+ *
+ * 1. Raft opens once, and only with a sound store.
+ * 2. Raft opens a WAL that lacks acknowledged entries only to force a new cluster.
+ * 3. Only a member without data gets a new WAL.
+ * 4. Data is moved aside only before Raft opens, and while the others have a quorum. */
 #ifndef CHORAD_NODE_STARTUP_H
 #define CHORAD_NODE_STARTUP_H
 

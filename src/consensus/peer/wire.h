@@ -60,7 +60,7 @@ int wire_check_sender(const struct wire_identity *self,
 /* The bodies of a 412 and a 503 for a peer that `admit` refuses or defers. */
 #define WIRE_HISTORY_MISMATCH "history mismatch"
 #define WIRE_DEFERRED                                                          \
-    "the new member is not accepted yet; a quorum may be missing"
+    "the new member is not accepted yet; if this lasts, a quorum is missing"
 /* The bodies of a 503 for PEERS_RETRY, and of a 409 for PEERS_COPY. */
 #define WIRE_UNDECIDED "checking which process has this member ID"
 #define WIRE_COPY                                                              \

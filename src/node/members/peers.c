@@ -43,6 +43,7 @@ void members_send(struct members *members, struct raft_message *messages,
     for (size_t i = 0; i < n; i++) {
         struct raft_message message = messages[i];
 
+        CHECK(message.type != RAFT_MSG_SNAP);
         messages[i] = (struct raft_message){0};
         if (standing_may_exchange(members->standing, message.type))
             messages[kept++] = message;
@@ -106,6 +107,7 @@ void members_connect(struct members *members, struct peers_config *config,
 {
     const struct node_config *own = members->config;
 
+    CHECK(members->remote.peers == NULL);
     config->loop = members->engine->loop;
     config->member_id = members->domain->member_id;
     config->process_id = standing_choose_process_id(members->standing);

@@ -2,6 +2,7 @@
  * up. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/log.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -66,6 +67,7 @@ static void promote_here(struct members *members, struct node_change *change)
 {
     int err = may_promote(members, change->id);
 
+    CHECK(members->engine->role == RAFT_LEADER);
     if (err == 0) {
         metric_inc(members->metrics.promoted);
         members_propose_change(members, change, CLUSTER_ADD,

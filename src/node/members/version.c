@@ -3,6 +3,7 @@
  * proposes the result (source: etcd's version monitor). */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/json_writer.h"
 #include "chorad/base/log.h"
@@ -141,6 +142,7 @@ static void start_poll(struct members *members)
         .responded = version_responded,
         .ended = conclude_poll,
     };
+    CHECK(members->version_poll == NULL);
     members->version_poll = poll;
     remote_ask_all(&members->remote, &poll->ask);
 }

@@ -1,6 +1,7 @@
 /* Asks the leader for the next step of this member's rejoin, until it has ended. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/log_rate.h"
@@ -109,6 +110,7 @@ static void on_rejoin_response(struct peers_call *call, int err,
 {
     struct rejoin *rejoin = container_of(call, struct rejoin, call);
 
+    CHECK(rejoin->calling);
     rejoin->calling = false;
     if (engine_ends(rejoin->members->engine) || !rejoin->active)
         return;
@@ -140,6 +142,8 @@ static void send_rejoin_request(struct rejoin *rejoin)
         know_members(members, &rejoin->others);
     if (peers->count == 0)
         return;
+    CHECK(rejoin->active);
+    CHECK(!rejoin->calling);
     rejoin->calling = true;
     rejoin->call = (struct peers_call){
         .to = peers->ids[rejoin->cursor % peers->count],

@@ -3,6 +3,7 @@
  * peer URL confirm the joiner's new id, and proposes a configuration change. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/log_rate.h"
@@ -35,6 +36,7 @@ struct rejoin_job {
 
 static void end_job(struct rejoin_job *job, unsigned status, const char *text)
 {
+    CHECK(job->rejoin->serving);
     rejoin_respond(job->request, status, text);
     job->rejoin->serving = false;
     cluster_member_close(&job->joiner);
@@ -119,9 +121,13 @@ static void propose_step(struct rejoin_job *job,
                                      .peer_urls = member->peer_urls,
                                      .is_learner = true};
 
+    CHECK(members->engine->role == RAFT_LEADER);
+    CHECK(job->barrier.err == 0);
+    CHECK(member->id == job->member_id);
     job->change = (struct node_change){
         .id = job->joiner.id, .owner = members, .done = on_step_applied};
     if (job->step == CLUSTER_REJOIN_REMOVE) {
+        CHECK(member->id != members->domain->member_id);
         log_warn("replacing a member that lost its data (--auto-rejoin)",
                  LOG_HEX("old-member-id", member->id),
                  LOG_HEX("new-member-id", job->joiner.id),

@@ -3,6 +3,7 @@
  * restarts for a repair only after it has found a source. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
@@ -136,6 +137,7 @@ static void on_probes_ended(struct ask_all *ask)
 {
     struct damage *damage = container_of(ask, struct damage, ask);
 
+    CHECK(damage->asking);
     damage->asking = false;
     buf_close(&damage->request);
 }
@@ -152,6 +154,7 @@ static void probe_sources(struct damage *damage)
     };
 
     repair_request_put(&request, &damage->request);
+    CHECK(!damage->asking);
     damage->asking = true;
     damage->ask = (struct ask_all){
         .method = "POST",

@@ -99,6 +99,8 @@ static void end_repair(struct repair *repair, int err)
 {
     if (err < 0)
         repair_log_failure(repair->msg.text);
+    CHECK(!repair->ended);
+    CHECK(repair->image == NULL);
     repair->ended = true;
     repair->err = err;
     uv_timer_stop(&repair->timer);
@@ -180,6 +182,7 @@ static void ask_source(struct repair *repair)
         .timeout_ms = CALL_TIMEOUT_MS,
         .done = on_source_response,
     };
+    CHECK(!repair->calling);
     repair->calling = true;
     peers_call(repair->peers, &repair->call);
 }

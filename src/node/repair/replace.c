@@ -2,6 +2,7 @@
  * damaged one (step 4 in chorad/repair.h). */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
@@ -195,6 +196,9 @@ static int record_replacement(struct replacement *r, uint64_t source_term,
             raft_snapshot_new(r->info.index, r->info.term, &r->conf, NULL);
         state.commit = r->info.index;
     }
+    CHECK(repair_reaches_wal(r->info.index, log->snapshot.index));
+    CHECK(state.term >= log->hard_state.term);
+    CHECK(state.term >= r->info.term);
     batch.snapshot = snapshot;
     err = wal_append(r->target->wal, &batch, msg);
     if (err == 0)

@@ -238,6 +238,7 @@ static void restart_member(struct monitor *monitor)
 {
     const struct node_config *config = monitor->startup->config;
 
+    CHECK(!monitor->ending);
     monitor->ending = true;
     if (monitor->startup->engine->halted)
         give_up_leadership(monitor);

@@ -2,6 +2,7 @@
  * in a cluster. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/log.h"
 #include "node/member_table.h"
 
@@ -36,6 +37,7 @@ static int create_wal(struct boot *boot, struct errmsg *msg)
     struct wal_metadata *ids = &boot->log.metadata;
     int err = 0;
 
+    CHECK(!boot_has_data(boot));
     if (startup->engine->wal != NULL) {
         if (ids->node_id == boot->start->self &&
             ids->cluster_id == boot->start->cluster_id)
@@ -191,6 +193,10 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
     struct startup *startup = boot->startup;
     int err = check_cluster_version(startup->domain, msg);
 
+    CHECK(startup->engine->raft == NULL);
+    CHECK(startup_is(&boot->facts, STORE_SOUND));
+    if (startup_is(&boot->facts, WAL_BEHIND))
+        CHECK(action == ACTION_FORCE || action == ACTION_RECOVER);
     if (err == 0 && action == ACTION_RUN)
         err = check_member_table(boot, msg);
     if (err == 0 && boot->start->self != 0)

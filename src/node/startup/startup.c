@@ -109,6 +109,9 @@ static int clear_for_rejoin(struct boot *boot, struct errmsg *msg)
 
     if (err < 0)
         return err;
+    CHECK(startup->engine->raft == NULL);
+    if (boot_has_data(boot))
+        CHECK(startup_is(&boot->facts, QUORUM_YES));
     (void)wal_close(startup->engine->wal, NULL);
     startup->engine->wal = NULL;
     domain_close(startup->domain);
