@@ -22,7 +22,7 @@ static atomic_bool as_json = true;
 static atomic_bool is_reopen_wanted;
 
 /* Guards the outputs and keeps lines whole. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t outputs_lock = PTHREAD_MUTEX_INITIALIZER;
 /* Lines that are logged before the outputs are configured go to stderr. */
 static struct log_file first_output = {.fd = STDERR_FILENO};
 static struct log_file *outputs = &first_output;
@@ -89,14 +89,14 @@ int log_set_rotated(const char *const *names, size_t n,
             return err;
         }
     }
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&outputs_lock);
     /* Switch only after all new outputs are open, so that a failure leaves the
      * old ones in place. */
     old = outputs;
     n_old = n_outputs;
     outputs = files;
     n_outputs = n;
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&outputs_lock);
     close_outputs(old, n_old);
     return 0;
 }
@@ -116,7 +116,7 @@ bool log_reopen(void)
     } * results;
     size_t n = 0;
 
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&outputs_lock);
     results = mem_zalloc((n_outputs + 1) * sizeof(*results));
     for (size_t i = 0; i < n_outputs; i++) {
         if (!log_file_can_reopen(&outputs[i]))
@@ -125,7 +125,7 @@ bool log_reopen(void)
         results[n].err = log_file_reopen(&outputs[i], &results[n].msg);
         n++;
     }
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&outputs_lock);
     for (size_t i = 0; i < n; i++) {
         if (results[i].err < 0)
             log_warn("failed to reopen the log file, so lines still go to the "
@@ -210,7 +210,7 @@ static void write_line(const struct log_line *line, const struct log_text *text)
 {
     struct log_trouble trouble = {0};
 
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&outputs_lock);
     for (size_t i = 0; i < n_outputs; i++) {
         /* The journal falls back to stderr, unless the line goes there anyway. */
         if (outputs[i].is_journal &&
@@ -219,7 +219,7 @@ static void write_line(const struct log_line *line, const struct log_text *text)
             continue;
         log_file_write(&outputs[i], text->data, text->len, &trouble);
     }
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&outputs_lock);
     /* This logs too, so it must run without the lock. */
     log_trouble(&trouble);
 }
@@ -260,7 +260,7 @@ void log_write(enum log_level level, const char *file, int line,
  * down too. */
 _Noreturn void log_fatal_exit(void)
 {
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&outputs_lock);
     for (size_t i = 0; i < n_outputs; i++)
         (void)fsync(outputs[i].fd);
     /* Skip the exit handlers, which would destroy state that other threads

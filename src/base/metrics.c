@@ -8,7 +8,7 @@
 #include <string.h>
 
 /* Guards the lists of families and of their series. Values need no lock. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t families_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct family *families;
 
 static struct family *get_family(const char *name, const char *help,
@@ -94,9 +94,9 @@ static struct metric *get_metric(enum metric_type type, const char *name,
 {
     struct series *s;
 
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&families_lock);
     s = get_series(type, name, help, labels, n);
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&families_lock);
     CHECK(s->source.read == NULL);
     return &s->metric;
 }
@@ -120,13 +120,13 @@ void metric_read(enum metric_type type, const char *name, const char *help,
     struct series *s;
 
     CHECK(type == METRIC_COUNTER || type == METRIC_GAUGE);
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&families_lock);
     s = get_series(type, name, help, labels, n);
     s->source = source;
     /* metric_forget may have hidden the series, and it must be printed
      * again. */
     s->forgotten = false;
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&families_lock);
 }
 
 static void forget_in(struct family *family, const void *arg)
@@ -141,10 +141,10 @@ static void forget_in(struct family *family, const void *arg)
  * series whose callback is unregistered is no longer printed. */
 void metric_forget(void *arg)
 {
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&families_lock);
     for (struct family *f = families; f != NULL; f = f->next)
         forget_in(f, arg);
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&families_lock);
 }
 
 static struct metric_histogram *new_histogram(const double *bounds, size_t n)
@@ -169,11 +169,11 @@ struct metric_histogram *metric_histogram(const char *name, const char *help,
 {
     struct series *s;
 
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&families_lock);
     s = get_series(METRIC_HISTOGRAM, name, help, labels, n);
     if (s->histogram == NULL)
         s->histogram = new_histogram(bounds, n_bounds);
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&families_lock);
     return s->histogram;
 }
 
@@ -199,9 +199,9 @@ struct metric_histogram *metric_histogram_exp(const char *name,
 
 void metric_empty_summary(const char *name, const char *help)
 {
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&families_lock);
     (void)get_series(METRIC_SUMMARY, name, help, NULL, 0);
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&families_lock);
 }
 
 static void add_double(_Atomic double *to, double delta)
@@ -284,7 +284,7 @@ struct metric_total metrics_total(const char *name, const char *part)
     struct metric_total total = {0};
     const struct family *family;
 
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&families_lock);
     for (family = families; family != NULL; family = family->next)
         if (strcmp(family->name, name) == 0)
             break;
@@ -292,17 +292,17 @@ struct metric_total metrics_total(const char *name, const char *part)
          s != NULL; s = s->next)
         if (!s->forgotten && has_label_part(s, part))
             add_series_to(&total, s);
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&families_lock);
     return total;
 }
 
 /* Holds the lock, so that no read callback is unregistered while it runs. */
 void metrics_print(struct buf *out)
 {
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&families_lock);
     for (const struct family *f = families; f != NULL; f = f->next)
         metrics_print_family(out, f);
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&families_lock);
 }
 
 /* The caller frees the result's `counts`. */
@@ -333,7 +333,7 @@ void metrics_visit(const char *const *names,
                                  const struct metric_reading *reading),
                    void *arg)
 {
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&families_lock);
     for (const struct family *f = families; f != NULL; f = f->next) {
         const char *const *name = names;
 
@@ -350,5 +350,5 @@ void metrics_visit(const char *const *names,
             free((void *)(uintptr_t)reading.counts);
         }
     }
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&families_lock);
 }

@@ -7,10 +7,8 @@
 
 #include <string.h>
 
-#define LIMIT_MAX 2000
-#define LIMIT_UNSET 200
-#define BUDGET_MAX_MS 2000
-#define BUDGET_UNSET_MS 500
+#define CHANGES_LIMIT_MAX 2000
+#define CHANGES_LIMIT_UNSET 200
 /* The most keys that are read at a time from one of the two revisions. */
 #define PAGE_KEYS 512
 
@@ -201,7 +199,8 @@ static void reread_sides(const struct job *job, struct changes *changes)
 
 static int begin_changes(struct job *job)
 {
-    static const struct ask_limits limits = {1, LIMIT_MAX, LIMIT_UNSET};
+    static const struct ask_limits limits = {1, CHANGES_LIMIT_MAX,
+                                             CHANGES_LIMIT_UNSET};
     static const struct ask_limits budget = {1, BUDGET_MAX_MS, BUDGET_UNSET_MS};
     struct changes *changes = arena_zalloc(&job->arena, sizeof(*changes));
     struct bytes after = ask_bytes(job, "after");

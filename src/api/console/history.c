@@ -4,12 +4,12 @@
 
 #include "times.h"
 
-#define LIMIT_MAX 100
-#define LIMIT_UNSET 20
+#define HISTORY_LIMIT_MAX 100
+#define HISTORY_LIMIT_UNSET 20
 /* A value above VALUE_MAX is omitted. The response ends once its values total
- * VALUES_MAX. */
+ * HISTORY_BYTES_MAX. */
 #define VALUE_MAX ((size_t)64 * 1024)
-#define VALUES_MAX ((size_t)1024 * 1024)
+#define HISTORY_BYTES_MAX ((size_t)1024 * 1024)
 
 struct history {
     struct bytes key;
@@ -84,7 +84,8 @@ static bool json_out_change(struct job *job, struct history *history)
 
 static int begin_history(struct job *job)
 {
-    static const struct ask_limits limits = {1, LIMIT_MAX, LIMIT_UNSET};
+    static const struct ask_limits limits = {1, HISTORY_LIMIT_MAX,
+                                             HISTORY_LIMIT_UNSET};
     static const struct ask_limits before = {0, INT64_MAX, 0};
     struct history *history = arena_zalloc(&job->arena, sizeof(*history));
     int64_t current = mvcc_revision(job->console->mvcc);
@@ -116,12 +117,12 @@ int history_run(struct job *job)
      * revoked. */
     if (!view_has(job, history->key))
         return ERR_PERMISSION_DENIED;
-    while (more && history->left > 0 && history->bytes < VALUES_MAX &&
+    while (more && history->left > 0 && history->bytes < HISTORY_BYTES_MAX &&
            !job_is_due(job))
         more = json_out_change(job, history);
     if (job->err < 0 || !more)
         return job->err;
-    job->goes_on = history->left > 0 && history->bytes < VALUES_MAX;
+    job->goes_on = history->left > 0 && history->bytes < HISTORY_BYTES_MAX;
     if (!job->goes_on)
         json_out_int(job->response, "next", history->before);
     return 0;

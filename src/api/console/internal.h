@@ -20,6 +20,9 @@
 /* A response is cut off after this many bytes of keys, however few keys that is: one
  * key can be as large as a request. */
 #define RESPONSE_KEY_BYTES ((size_t)1024 * 1024)
+/* The maximum and the default of the time that a request may spend on a scan. */
+#define BUDGET_MAX_MS 2000
+#define BUDGET_UNSET_MS 500
 
 struct job;
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define VALUES_MAX 4096
+#define LIVE_VALUE_BYTES_MAX 4096
 /* A token bucket limits the changes that a watch reports individually. A watch
  * starts with CREDIT_MAX, and gains CREDIT_PER_TICK in each 100 ms tick while
  * it has less. */
@@ -279,7 +279,7 @@ static void ask_watches(struct job *job, struct live_stream *stream)
 
 int live_run(struct job *job)
 {
-    static const struct ask_limits values = {0, VALUES_MAX, 0};
+    static const struct ask_limits values = {0, LIVE_VALUE_BYTES_MAX, 0};
     struct live_stream *stream = mem_zalloc(sizeof(*stream));
 
     job->state = stream;

@@ -13,11 +13,11 @@
 
 /* PCRE2's step limit applies separately to each start position, and one step
  * may scan all of a long value. So PLACES start positions are tried at a time.
- * The clock is checked after each such group, and after every PASSED_MAX bytes
+ * The clock is checked after each such group, and after every CLOCK_CHECK_BYTES bytes
  * scanned. */
 #define PLACES 256
 #define STEPS_MAX 20000
-#define PASSED_MAX 65536
+#define CLOCK_CHECK_BYTES 65536
 /* Each pattern item counts as at least this many bytes scanned, because the
  * input position does not show work that ended in backtracking. */
 #define PASSED_LEAST 512
@@ -40,7 +40,7 @@ struct pattern {
 
     /* The state of the current pattern_find. */
     uint64_t end_ns; /* 0: the clock has not been read yet */
-    size_t passed;   /* bytes counted toward PASSED_MAX */
+    size_t passed;   /* bytes counted toward CLOCK_CHECK_BYTES */
     size_t at;       /* the input offset at the previous item */
 };
 
@@ -64,7 +64,7 @@ static int begin_item(pcre2_callout_block *item, void *arg)
 
     pattern->passed += PASSED_LEAST + (at > pattern->at ? at - pattern->at : 0);
     pattern->at = at;
-    if (pattern->passed < PASSED_MAX)
+    if (pattern->passed < CLOCK_CHECK_BYTES)
         return 0;
     pattern->passed = 0;
     return is_late(pattern) ? PCRE2_ERROR_CALLOUT : 0;
@@ -190,8 +190,8 @@ void pattern_close(struct pattern *pattern)
 
 /* ---- matching ---- */
 
-static enum pattern_found find_text(struct bytes text, struct bytes in,
-                                    struct pattern_place *place)
+static enum pattern_found find_literal(struct bytes text, struct bytes in,
+                                       struct pattern_place *place)
 {
     const uint8_t *at = memmem(in.data, in.len, text.data, text.len);
 
@@ -208,7 +208,7 @@ enum pattern_found pattern_find(struct pattern *pattern, struct bytes in,
     const pcre2_code *code = utf8 ? pattern->utf8 : pattern->plain;
 
     if (pattern->text.data != NULL)
-        return find_text(pattern->text, in, place);
+        return find_literal(pattern->text, in, place);
     if (in.len > pattern->in_max)
         return PATTERN_TOO_HARD;
     pattern->end_ns = 0;

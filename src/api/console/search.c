@@ -8,17 +8,15 @@
 
 #include <string.h>
 
-#define LIMIT_MAX 2000
-#define LIMIT_UNSET 200
-#define BUDGET_MAX_MS 2000
-#define BUDGET_UNSET_MS 500
+#define SEARCH_LIMIT_MAX 2000
+#define SEARCH_LIMIT_UNSET 200
 /* The length of the excerpt around a hit, and how much of it precedes the
  * hit. */
 #define AROUND_BYTES 160
 #define BEFORE_BYTES 40
 /* If mvcc must count the total key by key, it stops at about this many, which
  * takes about 50 ms. */
-#define COUNTED_MAX 1500000
+#define SEARCH_COUNTED_MAX 1500000
 
 /* A result row of a key-only search. Its record is read after the scan. */
 struct bare_row {
@@ -173,7 +171,8 @@ static struct pattern *ask_pattern(struct job *job, const char *name)
 
 static int begin_search(struct job *job)
 {
-    static const struct ask_limits limits = {1, LIMIT_MAX, LIMIT_UNSET};
+    static const struct ask_limits limits = {1, SEARCH_LIMIT_MAX,
+                                             SEARCH_LIMIT_UNSET};
     static const struct ask_limits budget = {1, BUDGET_MAX_MS, BUDGET_UNSET_MS};
     struct search *search = arena_zalloc(&job->arena, sizeof(*search));
     struct bytes after = ask_bytes(job, "after");
@@ -203,9 +202,9 @@ static int begin_search(struct job *job)
         search->span.begin = span_of_key(&job->arena, after).end;
         return 0;
     }
-    job->err = view_count(job, search->span, COUNTED_MAX, &total);
+    job->err = view_count(job, search->span, SEARCH_COUNTED_MAX, &total);
     json_out_int(job->response, "total", total);
-    if (total >= COUNTED_MAX)
+    if (total >= SEARCH_COUNTED_MAX)
         json_out_true(job->response, "at_least", true);
     return job->err;
 }

@@ -11,14 +11,12 @@
 #include <string.h>
 
 #define ROWS_MAX 100
-#define BUDGET_MAX_MS 2000
-#define BUDGET_UNSET_MS 500
 /* Records are sampled in runs of RUN_KEYS consecutive keys. The first key of
  * each folder is always sampled. The sampling interval aims at about READ_MAX
  * records in total. */
 #define RUN_KEYS 32
 #define READ_MAX 50000
-#define COUNTED_MAX 10000000
+#define SPACE_COUNTED_MAX 10000000
 /* The most older versions that are counted for a key. */
 #define PAST_MAX 100
 
@@ -197,7 +195,7 @@ static int begin_space(struct job *job)
     if (job->err < 0)
         return job->err;
     space->span = span_of_prefix(&job->arena, space->prefix);
-    job->err = view_count(job, space->span, COUNTED_MAX, &keys);
+    job->err = view_count(job, space->span, SPACE_COUNTED_MAX, &keys);
     space->every = keys / READ_MAX + 1;
     begin_run(space, true);
     return job->err;

@@ -5,15 +5,15 @@
 
 #include <string.h>
 
-#define LIMIT_MAX 2000
-#define LIMIT_UNSET 200
-#define VALUES_MAX 1024
+#define TREE_LIMIT_MAX 2000
+#define TREE_LIMIT_UNSET 200
+#define TREE_VALUE_BYTES_MAX 1024
 /* After skipping this many keys of a folder that is already listed, the scan
  * seeks to the folder's end. */
-#define PASSED_MAX 16
+#define SEEK_AFTER_KEYS 16
 /* Counting for one response stops at about this many keys. That takes about
  * 50 ms if mvcc must count them one by one. */
-#define COUNTED_MAX 1500000
+#define TREE_COUNTED_MAX 1500000
 
 struct tree_item {
     struct bytes key; /* a folder's name ends with the separator */
@@ -62,7 +62,7 @@ static int visit_child(void *arg, const struct mvcc_kv *kv)
     struct bytes name = is_folder ? folder : kv->key;
 
     if (is_folder && is_last_folder(tree, folder))
-        return ++tree->passed >= PASSED_MAX ? MVCC_ENOUGH : 0;
+        return ++tree->passed >= SEEK_AFTER_KEYS ? MVCC_ENOUGH : 0;
     if (tree->n == tree->limit || tree->bytes > RESPONSE_KEY_BYTES) {
         tree->more = true;
         return MVCC_ENOUGH;
@@ -222,8 +222,9 @@ static void ask_last(struct job *job, struct tree *tree)
 
 static int begin_tree(struct job *job)
 {
-    static const struct ask_limits limits = {1, LIMIT_MAX, LIMIT_UNSET};
-    static const struct ask_limits values = {0, VALUES_MAX, 0};
+    static const struct ask_limits limits = {1, TREE_LIMIT_MAX,
+                                             TREE_LIMIT_UNSET};
+    static const struct ask_limits values = {0, TREE_VALUE_BYTES_MAX, 0};
     struct tree *tree = arena_zalloc(&job->arena, sizeof(*tree));
     struct bytes after = ask_bytes(job, "after");
 
@@ -233,7 +234,7 @@ static int begin_tree(struct job *job)
     tree->limit = (size_t)ask_number(job, "limit", limits);
     tree->values = (size_t)ask_number(job, "values", values);
     tree->span = span_of_prefix(&job->arena, tree->prefix);
-    tree->left = COUNTED_MAX;
+    tree->left = TREE_COUNTED_MAX;
     tree->paged = after.len > 0;
     if (tree->paged && !begins_with_bytes(after, tree->prefix))
         ask_refuse(job, "after", "a key or folder under the prefix");

@@ -209,7 +209,7 @@ static size_t stream_backlog(void *user)
     return stream->output->backlog(stream);
 }
 
-static const struct rpc_local_handler call_handler = {
+static const struct rpc_local_handler stream_call_handler = {
     .on_message = on_stream_message,
     .on_part = on_stream_part,
     .on_ready = on_stream_ready,
@@ -221,7 +221,7 @@ static void open_call(struct json_stream *stream)
 {
     stream->call = rpc_local_open(stream->gateway->server, stream->shard,
                                   stream->path->method, &stream->metadata,
-                                  &call_handler, stream);
+                                  &stream_call_handler, stream);
     if (stream->call == NULL)
         refuse_stream(stream, GRPC_UNIMPLEMENTED, (struct bytes){0});
 }

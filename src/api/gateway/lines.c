@@ -79,7 +79,7 @@ static size_t lines_backlog(const struct json_stream *stream)
     return http_backlog(container_of(stream, const struct lines, stream)->x);
 }
 
-static const struct json_output output = {
+static const struct json_output lines_output = {
     .item = put_line,
     .part = put_line_part,
     .abort = abort_lines,
@@ -91,7 +91,7 @@ static const struct json_output output = {
 
 /* ---- the request ----------------------------------------------------- */
 
-static void begin_request(struct http_exchange *x)
+static void begin_lines_request(struct http_exchange *x)
 {
     struct lines *lines = mem_zalloc(sizeof(*lines));
     struct json_stream *stream = &lines->stream;
@@ -99,7 +99,7 @@ static void begin_request(struct http_exchange *x)
     int code;
 
     lines->x = x;
-    stream->output = &output;
+    stream->output = &lines_output;
     stream->path = head_path(x);
     stream->gateway = gateway_of(x);
     stream->shard = http_shard(x);
@@ -147,7 +147,7 @@ static void close_lines(struct http_exchange *x)
 }
 
 const struct http_handler lines_handler = {
-    .on_head = begin_request,
+    .on_head = begin_lines_request,
     .on_body = take_body,
     .on_request = end_body,
     .on_drained = resume_lines,

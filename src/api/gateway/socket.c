@@ -91,7 +91,7 @@ static size_t socket_backlog(const struct json_stream *stream)
     return 0;
 }
 
-static const struct json_output output = {
+static const struct json_output socket_output = {
     .item = send_item,
     .part = send_text_part,
     .abort = abort_socket,
@@ -207,7 +207,7 @@ void socket_accept(struct http_exchange *x)
     const char *protocol = http_value(x, "sec-websocket-protocol");
     bool bearer = strncmp(protocol, "Bearer", 6) == 0;
 
-    socket->stream.output = &output;
+    socket->stream.output = &socket_output;
     socket->stream.gateway = gateway;
     socket->stream.path = head_path(x);
     socket->authorization = socket_authorization(x);

@@ -112,7 +112,7 @@ static void on_unary_end(void *user, int code, const char *text)
         fail_unary(unary, code, text);
 }
 
-static const struct rpc_local_handler call_handler = {
+static const struct rpc_local_handler unary_call_handler = {
     .on_message = on_unary_message,
     .on_part = on_unary_part,
     .on_end = on_unary_end,
@@ -152,7 +152,7 @@ static void call_unary(struct unary *unary, struct bytes message)
         redirect_is_possible(gateway_of(x), unary->path);
     unary->call = rpc_local_open(gateway_of(x)->server, http_shard(x),
                                  unary->path->method, &unary->metadata,
-                                 &call_handler, unary);
+                                 &unary_call_handler, unary);
     if (unary->call == NULL) {
         fail_unary(unary, GRPC_UNIMPLEMENTED, "");
         return;

@@ -137,7 +137,7 @@ static const struct {
     enum metric_type type;
     const char *name;
     const char *help;
-} table[VALUES] = {
+} value_metrics[VALUES] = {
     [CPU] = {METRIC_COUNTER, "process_cpu_seconds_total",
              "User and system CPU time, in seconds."},
     [MAX_FDS] = {METRIC_GAUGE, "process_max_fds",
@@ -167,9 +167,11 @@ static struct metric *values[VALUES];
 void process_metrics_open(void)
 {
     for (int i = 0; i < VALUES; i++) {
-        values[i] = table[i].type == METRIC_COUNTER
-                        ? metric_counter(table[i].name, table[i].help, NULL, 0)
-                        : metric_gauge(table[i].name, table[i].help, NULL, 0);
+        values[i] = value_metrics[i].type == METRIC_COUNTER
+                        ? metric_counter(value_metrics[i].name,
+                                         value_metrics[i].help, NULL, 0)
+                        : metric_gauge(value_metrics[i].name,
+                                       value_metrics[i].help, NULL, 0);
     }
     metric_set(values[START], start_time());
     process_metrics_update();

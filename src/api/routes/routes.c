@@ -26,7 +26,7 @@ static const struct route {
     bool any_method; /* false: GET only */
     bool needs_node;
     void (*run)(struct http_exchange *x);
-} table[] = {
+} route_table[] = {
     {"/health", false, false, false, health_run},
     {"/livez", false, false, false, livez},
     {"/readyz", false, false, false, readyz},
@@ -46,11 +46,12 @@ static const struct route *find_route(const struct http_exchange *x)
     /* The path of a single check uses the route of its probe type. */
     if (probe_parse_path(path, &type, &probe))
         path = type == PROBE_LIVEZ ? "/livez" : "/readyz";
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
-        if (strcmp(path, table[i].path) == 0)
-            return table[i].client_only && surface_of(x)->which != ROUTES_CLIENT
+    for (size_t i = 0; i < sizeof(route_table) / sizeof(route_table[0]); i++)
+        if (strcmp(path, route_table[i].path) == 0)
+            return route_table[i].client_only &&
+                           surface_of(x)->which != ROUTES_CLIENT
                        ? NULL
-                       : &table[i];
+                       : &route_table[i];
     return NULL;
 }
 

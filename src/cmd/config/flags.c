@@ -60,6 +60,15 @@ const struct flag flag_table[] = {
     IGNORED("test.coverprofile") IGNORED("test.outputdir")
 };
 /* clang-format on */
+#undef GROUP
+#undef SAME
+#undef NONE
+#undef FLAG
+#undef LEGACY
+#undef RENAMED
+#undef GATE
+#undef REMOVED
+#undef IGNORED
 
 const size_t flag_count = sizeof(flag_table) / sizeof(flag_table[0]);
 _Static_assert(sizeof(flag_table) / sizeof(flag_table[0]) <= CONFIG_FLAGS_MAX,

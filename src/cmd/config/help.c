@@ -32,6 +32,12 @@ static const struct entry {
 #include "flags.def"
     {NULL, NULL, NULL, "Flags of etcd 3.4 to 3.6"},
 #include "legacy.def"
+#undef GROUP
+#undef FLAG
+#undef LEGACY
+#undef RENAMED
+#undef GATE
+#undef REMOVED
 };
 
 /* The server overrides this weak symbol with the one that cmake/Commit.cmake

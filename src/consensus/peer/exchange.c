@@ -43,8 +43,8 @@ static void on_slot_data(void *arg, struct bytes in);
 static void on_slot_ended(void *arg, const char *why);
 static void place_waiting(struct conn_pool *pool);
 
-static const struct conn_events conn_events = {on_slot_data, on_slot_ended,
-                                               NULL};
+static const struct conn_events slot_conn_events = {on_slot_data, on_slot_ended,
+                                                    NULL};
 
 /* ---- slots --------------------------------------------------------------- */
 
@@ -142,7 +142,7 @@ static int on_response_whole(void *arg)
     return 0;
 }
 
-static const struct http1_events wire_events = {
+static const struct http1_events slot_wire_events = {
     on_response_head, on_response_body, on_response_whole};
 
 static void finish_exchange(struct slot *slot, bool keep)
@@ -279,7 +279,7 @@ static void on_slot_dialed(void *arg, struct conn *conn, const char *why)
     slot->dial = NULL;
     if (conn != NULL) {
         slot->conn = conn;
-        conn_use(conn, &conn_events, slot);
+        conn_use(conn, &slot_conn_events, slot);
         send_request(slot);
         return;
     }
@@ -298,7 +298,7 @@ static void start_on_new(struct conn_pool *pool, struct exchange *x)
     slot->pool = pool;
     slot->x = x;
     x->slot = slot;
-    http1_reader_init(&slot->reader, HTTP_RESPONSE, &wire_events, slot);
+    http1_reader_init(&slot->reader, HTTP_RESPONSE, &slot_wire_events, slot);
     slot->next = pool->slots;
     pool->slots = slot;
     pool->slot_count++;

@@ -21,6 +21,9 @@ enum frame_kind { FRAME_MSGAPP, FRAME_MESSAGE };
 /* Returns the name that etcd logs, such as "stream MsgApp v2". */
 const char *frame_kind_name(enum frame_kind kind);
 
+/* The first byte of a msgappv2 frame. */
+enum { MSGAPP_ALIVE = 0, MSGAPP_ENTRIES = 1, MSGAPP_MESSAGE = 2 };
+
 /* Maximum size of one message, as in etcd. */
 #define FRAME_MAX (UINT64_C(512) << 20)
 /* Maximum size of the message that precedes the image in a snapshot request. */

@@ -10,8 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ALIVE = 0, ENTRIES = 1, MESSAGE = 2 };
-
 /* Maximum bytes that are allocated for a frame on the basis of its declared
  * length. Beyond that, the buffer grows only as data arrives. */
 #define HELD_TRUST ((size_t)256 << 10)
@@ -52,12 +50,12 @@ static int scan_begin(const struct frame_reader *r, struct frame_scan *s,
     if (r->kind == FRAME_MESSAGE)
         return whole_at(r, s, 8, be_get_u64(data));
     if (s->need == 1) {
-        if (data[0] == ALIVE)
+        if (data[0] == MSGAPP_ALIVE)
             return whole_at(r, s, 1, 0);
         s->need = 9;
-        return data[0] > MESSAGE ? ERR_CORRUPT : 0;
+        return data[0] > MSGAPP_MESSAGE ? ERR_CORRUPT : 0;
     }
-    if (data[0] == MESSAGE)
+    if (data[0] == MSGAPP_MESSAGE)
         return whole_at(r, s, 9, be_get_u64(data + 1));
     s->entries_left = be_get_u64(data + 1);
     if (s->entries_left > RAFTPB_ENTRIES_MAX)
@@ -227,9 +225,9 @@ static int give_frame(struct frame_reader *r, struct bytes in,
 {
     size_t head = r->kind == FRAME_MESSAGE ? 8 : 9;
 
-    if (r->kind == FRAME_MSGAPP && in.data[0] == ALIVE)
+    if (r->kind == FRAME_MSGAPP && in.data[0] == MSGAPP_ALIVE)
         return 0;
-    if (r->kind == FRAME_MSGAPP && in.data[0] == ENTRIES)
+    if (r->kind == FRAME_MSGAPP && in.data[0] == MSGAPP_ENTRIES)
         return give_entries(r, in, owner, message, arg);
     return give_message(r, bytes_of(in.data + head, in.len - head), owner,
                         message, arg);

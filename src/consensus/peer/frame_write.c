@@ -5,8 +5,6 @@
 #include "chorad/base/be.h"
 #include "chorad/raftpb.h"
 
-enum { ALIVE = 0, ENTRIES = 1, MESSAGE = 2 };
-
 const char *frame_kind_name(enum frame_kind kind)
 {
     return kind == FRAME_MSGAPP ? "stream MsgApp v2" : "stream Message";
@@ -58,7 +56,7 @@ static void put_message_frame(struct frame_writer *w, struct out *out,
 static void put_entries_frame(struct frame_writer *w, struct out *out,
                               const struct raft_message *m)
 {
-    put_out_byte(out, ENTRIES);
+    put_out_byte(out, MSGAPP_ENTRIES);
     put_out_u64(out, m->entry_count);
     for (size_t i = 0; i < m->entry_count; i++) {
         const struct raft_entry *e = &m->entries[i];
@@ -88,7 +86,7 @@ void frame_write(struct frame_writer *w, struct out *out,
         put_entries_frame(w, out, m);
         return;
     }
-    put_out_byte(out, MESSAGE);
+    put_out_byte(out, MSGAPP_MESSAGE);
     put_message_frame(w, out, m);
     /* The reader derives the same term and index from this message. */
     w->term = m->term;
@@ -102,7 +100,7 @@ void frame_write_alive(const struct frame_writer *w, struct out *out)
     uint8_t *p;
 
     if (w->kind == FRAME_MSGAPP) {
-        put_out_byte(out, ALIVE);
+        put_out_byte(out, MSGAPP_ALIVE);
         return;
     }
     put_out_u64(out, raftpb_message_size(&alive));

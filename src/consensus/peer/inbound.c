@@ -17,7 +17,7 @@ static void on_inbound_ended(void *arg, const char *why);
 static void on_inbound_written(void *arg);
 static void begin_request(struct inbound *inbound);
 
-static const struct conn_events conn_events = {
+static const struct conn_events inbound_conn_events = {
     on_inbound_data, on_inbound_ended, on_inbound_written};
 
 /* ---- lifecycle ----------------------------------------------------------- */
@@ -136,7 +136,7 @@ static void add_inbound(struct peers *peers, struct conn *conn)
     list_add(&inbound->peers->inbound, &inbound->link);
     peers->inbound_count++;
     begin_request(inbound);
-    conn_use(conn, &conn_events, inbound);
+    conn_use(conn, &inbound_conn_events, inbound);
 }
 
 void peers_add_connection(struct peers *peers, int fd)
@@ -211,7 +211,7 @@ static int on_inbound_whole(void *arg)
     return 0;
 }
 
-static const struct http1_events wire_events = {
+static const struct http1_events inbound_wire_events = {
     on_inbound_head, on_inbound_body, on_inbound_whole};
 
 /* Resets the state for the next request. */
@@ -229,7 +229,7 @@ static void begin_request(struct inbound *inbound)
     inbound->sender = RAFT_NONE;
     inbound->writer = NULL;
     inbound->route = NULL;
-    inbound->reader.events = &wire_events;
+    inbound->reader.events = &inbound_wire_events;
     http1_next(&inbound->reader);
     conn_limit(inbound->conn, inbound->peers->limits.idle_ms,
                inbound->peers->limits.write_ms);

@@ -13,7 +13,7 @@
 /* The timeout is long because the receiver processes a message, which may be
  * large, before it responds. */
 #define TIMEOUT_MS 10000
-#define RESPONSE_MAX ((size_t)4096)
+#define PIPELINE_RESPONSE_MAX ((size_t)4096)
 
 static void on_posted(struct exchange *x, int err);
 
@@ -28,7 +28,7 @@ void pipeline_init(struct pipeline *pipeline, struct peer *peer)
             .method = "POST",
             .path = "/raft",
             .content_type = "application/protobuf",
-            .response_max = RESPONSE_MAX,
+            .response_max = PIPELINE_RESPONSE_MAX,
             .timeout_ms = TIMEOUT_MS,
             .done = on_posted,
         };

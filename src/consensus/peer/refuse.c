@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* Minimum interval between log lines for the same reason. */
-#define LOG_AGAIN_MS 10000
+#define REFUSAL_LOG_AGAIN_MS 10000
 
 static struct refusal *refusal_of(struct peers *peers, const char *why)
 {
@@ -33,7 +33,7 @@ static bool may_log(const struct peers *peers, struct refusal *refusal)
 
     /* Each reason has its own rate limit, so that a frequent one cannot hide a
      * rare one. */
-    if (refusal->logged && now - refusal->logged_at_ms < LOG_AGAIN_MS) {
+    if (refusal->logged && now - refusal->logged_at_ms < REFUSAL_LOG_AGAIN_MS) {
         refusal->unlogged++;
         return false;
     }

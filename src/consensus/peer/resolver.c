@@ -14,7 +14,7 @@
 #define RUNNING_MAX 64
 /* Beyond this many entries, resolver_ask evicts those without a running query
  * or a caller. */
-#define ENTRIES_KEPT 256
+#define DNS_ENTRIES_KEPT 256
 
 struct resolver_entry {
     struct resolver *resolver;
@@ -164,7 +164,7 @@ static void evict_idle_entries(struct resolver *resolver)
     LIST_FOR_EACH (link, &resolver->entries) {
         struct resolver_entry *old = entry_at(link);
 
-        if (resolver->count <= ENTRIES_KEPT)
+        if (resolver->count <= DNS_ENTRIES_KEPT)
             break;
         if (!old->running && list_is_empty(&old->waiting))
             evict_entry(old);

@@ -11,10 +11,10 @@
 #include <string.h>
 #include <time.h>
 
-#define RESPONSE_MAX ((size_t)1024)
+#define PROBE_RESPONSE_MAX ((size_t)1024)
 /* A larger difference between the clocks is logged. */
 #define DRIFT_MAX_NS ((int64_t)NS_PER_S)
-#define LOG_AGAIN_MS 30000
+#define PROBE_LOG_AGAIN_MS 30000
 
 /* ---- the text: {"OK":true,"Now":"2026-11-25T08:10:21.123456789Z"} -------- */
 
@@ -104,8 +104,9 @@ static void log_unhealthy(struct rtt *rtt, const char *why)
     uint64_t now = net_now_ms(&peer->peers->net);
 
     /* While the peer stays unhealthy, the warning is repeated at most every
-     * LOG_AGAIN_MS. */
-    if (rtt->probed && !rtt->healthy && now - rtt->logged_at_ms < LOG_AGAIN_MS)
+     * PROBE_LOG_AGAIN_MS. */
+    if (rtt->probed && !rtt->healthy &&
+        now - rtt->logged_at_ms < PROBE_LOG_AGAIN_MS)
         return;
     rtt->logged_at_ms = now;
     /* etcd has a prober for each of its two round trippers. This line uses the
@@ -126,7 +127,7 @@ static void check_clock(struct rtt *rtt, uint64_t its_ns)
 
     if (llabs(drift) <= DRIFT_MAX_NS ||
         (rtt->drift_logged_at_ms != 0 &&
-         now - rtt->drift_logged_at_ms < LOG_AGAIN_MS))
+         now - rtt->drift_logged_at_ms < PROBE_LOG_AGAIN_MS))
         return;
     rtt->drift_logged_at_ms = now;
     log_warn("prober found high clock drift",
@@ -169,7 +170,7 @@ static void on_probe_due(struct net_timer *timer)
     rtt->busy = true;
     rtt->x = (struct exchange){.method = "GET",
                                .path = "/raft/probing",
-                               .response_max = RESPONSE_MAX,
+                               .response_max = PROBE_RESPONSE_MAX,
                                .timeout_ms = rtt->peer->peers->limits.read_ms,
                                .done = on_probe_done};
     /* Idle connections are closed so that the probe dials a new one. A firewall

@@ -18,7 +18,7 @@
 /* Maximum bytes that are kept from the body of an error response. */
 #define TEXT_MAX ((size_t)512)
 /* Minimum interval between log lines for the same failure. */
-#define LOG_AGAIN_MS 30000
+#define STREAM_LOG_AGAIN_MS 30000
 /* The timeout for opening a stream stops doubling once it has reached this
  * value. */
 #define ATTEMPT_MAX_MS 10000
@@ -31,8 +31,8 @@
 static void on_stream_reader_data(void *arg, struct bytes in);
 static void on_stream_reader_ended(void *arg, const char *why);
 
-static const struct conn_events conn_events = {on_stream_reader_data,
-                                               on_stream_reader_ended, NULL};
+static const struct conn_events reader_conn_events = {
+    on_stream_reader_data, on_stream_reader_ended, NULL};
 
 static struct peers *peers_of(const struct stream_reader *reader)
 {
@@ -76,7 +76,7 @@ static void log_stream_reader_failure(struct stream_reader *reader,
     uint64_t now = net_now_ms(&peers_of(reader)->net);
 
     if (strncmp(reader->logged, why, sizeof(reader->logged) - 1) == 0 &&
-        now - reader->logged_at_ms < LOG_AGAIN_MS)
+        now - reader->logged_at_ms < STREAM_LOG_AGAIN_MS)
         return;
     reader->logged_at_ms = now;
     (void)snprintf(reader->logged, sizeof(reader->logged), "%s", why);
@@ -234,8 +234,8 @@ static int on_stream_whole(void *arg)
     return 0;
 }
 
-static const struct http1_events wire_events = {on_stream_head, on_stream_body,
-                                                on_stream_whole};
+static const struct http1_events reader_wire_events = {
+    on_stream_head, on_stream_body, on_stream_whole};
 
 static bool has_text(const struct stream_reader *reader, int len,
                      const char *text)
@@ -389,11 +389,12 @@ static void on_stream_reader_dialed(void *arg, struct conn *conn,
                                    .raft_to = peer->id,
                                    .body_len = WIRE_NO_BODY};
     reader->conn = conn;
-    http1_reader_init(&reader->reader, HTTP_RESPONSE, &wire_events, reader);
+    http1_reader_init(&reader->reader, HTTP_RESPONSE, &reader_wire_events,
+                      reader);
     frame_reader_init(&reader->frames, reader->kind, peers->self.member_id,
                       peer->id);
     reader->counted = 0;
-    conn_use(conn, &conn_events, reader);
+    conn_use(conn, &reader_conn_events, reader);
     conn_limit(conn, peers->limits.read_ms, peers->limits.write_ms);
     wire_put_request(&reader->text, &peers->self, &request);
     free(host);

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RESPONSE_MAX ((size_t)4096)
+#define UPLOAD_RESPONSE_MAX ((size_t)4096)
 
 struct upload {
     struct peers *peers;
@@ -48,8 +48,8 @@ static void on_upload_data(void *arg, struct bytes in);
 static void on_upload_ended(void *arg, const char *why);
 static void on_upload_written(void *arg);
 
-static const struct conn_events conn_events = {on_upload_data, on_upload_ended,
-                                               on_upload_written};
+static const struct conn_events upload_conn_events = {
+    on_upload_data, on_upload_ended, on_upload_written};
 
 /* ---- ending -------------------------------------------------------------- */
 
@@ -175,7 +175,7 @@ static int on_upload_body(void *arg, struct bytes part)
     struct upload *u = arg;
 
     /* The body should be one line of text at most. */
-    if (part.len > RESPONSE_MAX - u->response.len)
+    if (part.len > UPLOAD_RESPONSE_MAX - u->response.len)
         return ERR_TOOBIG;
     buf_append(&u->response, part.data, part.len);
     return 0;
@@ -187,8 +187,8 @@ static int on_upload_whole(void *arg)
     return 0;
 }
 
-static const struct http1_events wire_events = {on_upload_head, on_upload_body,
-                                                on_upload_whole};
+static const struct http1_events upload_wire_events = {
+    on_upload_head, on_upload_body, on_upload_whole};
 
 static void after_upload(struct upload *u)
 {
@@ -296,7 +296,7 @@ static void send_filled(struct upload *u)
 
 static void send_head(struct upload *u)
 {
-    conn_use(u->conn, &conn_events, u);
+    conn_use(u->conn, &upload_conn_events, u);
     conn_limit(u->conn, 0, u->peers->limits.upload_stall_ms);
     conn_user_timeout(u->conn, (unsigned)u->peers->limits.upload_stall_ms);
     write_room(u, u->head.data, u->head.len);
@@ -422,7 +422,7 @@ void peers_send_snapshot(struct peers *peers, struct raft_message *message,
     metric_add(u->metrics.inflight, 1);
     put_snapshot_message(&u->head, message);
     raft_message_close(message);
-    http1_reader_init(&u->reader, HTTP_RESPONSE, &wire_events, u);
+    http1_reader_init(&u->reader, HTTP_RESPONSE, &upload_wire_events, u);
     u->source =
         (struct source){.got = on_got, .freed = on_source_freed, .arg = u};
     source_open(&u->source, &peers->net, fd, u->room + WIRE_CHUNK_HEAD);

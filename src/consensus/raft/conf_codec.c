@@ -95,11 +95,11 @@ static uint8_t *put_conf_number(uint8_t *p, uint32_t field, uint64_t v)
 }
 
 /* Maximum size of a varint field, including its one-byte key. */
-#define NUMBER_MAX 11
+#define VARINT_FIELD_MAX 11
 
 static uint8_t *put_single(uint8_t *p, const struct raft_conf_single *single)
 {
-    uint8_t inner[2 * NUMBER_MAX];
+    uint8_t inner[2 * VARINT_FIELD_MAX];
     uint8_t *end = put_conf_number(inner, 1, (uint64_t)single->type);
     end = put_conf_number(end, 2, single->node_id);
     /* The length precedes the nested message, so the message is encoded into
@@ -113,8 +113,8 @@ static uint8_t *put_single(uint8_t *p, const struct raft_conf_single *single)
 struct raft_entry raft_conf_change_entry(const struct raft_conf_change *cc)
 {
     CHECK(cc->change_count <= RAFT_CONF_CHANGES_MAX);
-    size_t max =
-        4 * NUMBER_MAX + cc->context.len + cc->change_count * 3 * NUMBER_MAX;
+    size_t max = 4 * VARINT_FIELD_MAX + cc->context.len +
+                 cc->change_count * 3 * VARINT_FIELD_MAX;
     struct buf buf = {0};
     uint8_t *p = buf_reserve(&buf, max);
     uint8_t *start = p;

@@ -8,7 +8,7 @@
 
 /* Upper bound for terms and indexes. No real cluster counts that high, and
  * adding two such numbers cannot overflow. */
-#define NUMBER_MAX (UINT64_C(1) << 62)
+#define TERM_OR_INDEX_MAX (UINT64_C(1) << 62)
 /* Maximum amount by which a message's term may exceed this member's: one
  * election per millisecond for 34 years. It keeps a single message from
  * exhausting the range of terms. */
@@ -56,12 +56,12 @@ static const char *wrong_envelope(const struct raft *r,
 
 static bool numbers_fit(const struct raft_message *m)
 {
-    if (m->term > NUMBER_MAX || m->log_term > NUMBER_MAX ||
-        m->index > NUMBER_MAX || m->commit > NUMBER_MAX ||
-        m->reject_hint > NUMBER_MAX)
+    if (m->term > TERM_OR_INDEX_MAX || m->log_term > TERM_OR_INDEX_MAX ||
+        m->index > TERM_OR_INDEX_MAX || m->commit > TERM_OR_INDEX_MAX ||
+        m->reject_hint > TERM_OR_INDEX_MAX)
         return false;
-    return m->snapshot == NULL || (m->snapshot->index <= NUMBER_MAX &&
-                                   m->snapshot->term <= NUMBER_MAX);
+    return m->snapshot == NULL || (m->snapshot->index <= TERM_OR_INDEX_MAX &&
+                                   m->snapshot->term <= TERM_OR_INDEX_MAX);
 }
 
 /* Checks the message's term. A ReadIndex request has no term, and a proposal or

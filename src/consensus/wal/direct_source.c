@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #define ALIGNMENT ((size_t)4096)
-#define PIECE_BYTES ((size_t)256 << 10)
+#define DIRECT_READ_BYTES ((size_t)256 << 10)
 
 static int read_from_disk(const struct wal_source *source, uint64_t offset,
                           void *out, size_t len, struct errmsg *msg)
@@ -25,7 +25,7 @@ static int read_from_disk(const struct wal_source *source, uint64_t offset,
     while (len > 0 && err == 0) {
         size_t skip = offset % ALIGNMENT;
         ssize_t got =
-            pread(source->fd, piece, PIECE_BYTES, (off_t)(offset - skip));
+            pread(source->fd, piece, DIRECT_READ_BYTES, (off_t)(offset - skip));
         size_t n;
 
         if (got < 0)
@@ -61,7 +61,7 @@ int wal_direct_adopt(struct wal_direct_source *direct, const char *path, int fd,
 
     *direct = (struct wal_direct_source){.source.fd = fd};
     (void)wal_fd_set_direct(fd, true);
-    direct->memory = mem_alloc(PIECE_BYTES + ALIGNMENT);
+    direct->memory = mem_alloc(DIRECT_READ_BYTES + ALIGNMENT);
     err = wal_source_file(&direct->source, path, fd, msg);
     direct->source.read = read_from_disk;
     return err;

@@ -9,11 +9,11 @@
 
 /* Bytes per write. It is small, so that a WAL sync never waits behind much
  * zero-filling. */
-#define PIECE_BYTES ((uint64_t)64 * 1024)
+#define ZERO_WRITE_BYTES ((uint64_t)64 * 1024)
 #define BLOCK_BYTES ((uint64_t)4096)
 
 /* This buffer is never modified. */
-static _Alignas(BLOCK_BYTES) uint8_t zeros[PIECE_BYTES];
+static _Alignas(BLOCK_BYTES) uint8_t zeros[ZERO_WRITE_BYTES];
 
 bool wal_fd_set_direct(int fd, bool direct)
 {
@@ -37,7 +37,8 @@ static int write_pieces(const struct wal_zeros *z, uint64_t offset,
                         uint64_t end, struct errmsg *msg)
 {
     while (offset < end) {
-        uint64_t len = end - offset < PIECE_BYTES ? end - offset : PIECE_BYTES;
+        uint64_t len =
+            end - offset < ZERO_WRITE_BYTES ? end - offset : ZERO_WRITE_BYTES;
         uint64_t began = clock_mono_ns();
         ssize_t n = write_zeros(z->fd, (size_t)len, offset);
 

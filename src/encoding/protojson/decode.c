@@ -8,7 +8,7 @@
 #include <string.h>
 
 /* An open object or array. */
-struct level {
+struct decode_level {
     const ProtobufCMessageDescriptor *type; /* of an object; NULL: skipped */
     const ProtobufCFieldDescriptor *field;  /* of an array; NULL: skipped */
     uint64_t seen; /* a bit for each of the type's fields */
@@ -80,12 +80,12 @@ static void lengths_put(struct reader *r)
 
 /* ---- levels --------------------------------------------------------- */
 
-static struct level *top_level(struct reader *r)
+static struct decode_level *top_level(struct reader *r)
 {
-    return (struct level *)(void *)(r->levels.data + r->levels.len) - 1;
+    return (struct decode_level *)(void *)(r->levels.data + r->levels.len) - 1;
 }
 
-static int open_level(struct reader *r, struct level level)
+static int open_level(struct reader *r, struct decode_level level)
 {
     if (r->levels.len / sizeof(level) == PROTOJSON_DEPTH_MAX)
         return ERR_INVALID;
@@ -101,7 +101,8 @@ static int open_object(struct reader *r, const ProtobufCMessageDescriptor *type,
     int err;
 
     if (r->at < r->end && *r->at == '{')
-        return open_level(r, (struct level){.type = type, .length = length});
+        return open_level(
+            r, (struct decode_level){.type = type, .length = length});
     err = reader_token(r, &token);
     return err < 0 ? err : refuse_token(r, &token);
 }
@@ -120,13 +121,13 @@ static int open_array(struct reader *r, const ProtobufCFieldDescriptor *field)
         wire_put_key(r->wire, field, PB_LEN);
         length = length_open(r);
     }
-    return open_level(
-        r, (struct level){.field = field, .length = length, .array = true});
+    return open_level(r, (struct decode_level){
+                             .field = field, .length = length, .array = true});
 }
 
 static void close_level(struct reader *r)
 {
-    const struct level *level = top_level(r);
+    const struct decode_level *level = top_level(r);
     size_t length = level->length;
 
     r->at++;
@@ -149,8 +150,8 @@ static int pass_over(struct reader *r)
     struct token token;
 
     if (r->at < r->end && (*r->at == '{' || *r->at == '['))
-        return open_level(
-            r, (struct level){.length = NO_LENGTH, .array = *r->at == '['});
+        return open_level(r, (struct decode_level){.length = NO_LENGTH,
+                                                   .array = *r->at == '['});
     return reader_token(r, &token);
 }
 
@@ -197,7 +198,7 @@ static int refuse_choice(struct reader *r, const struct token *name,
 static int read_field(struct reader *r, const struct token *name,
                       const ProtobufCFieldDescriptor *field)
 {
-    struct level *level = top_level(r);
+    struct decode_level *level = top_level(r);
     size_t index = (size_t)(field - level->type->fields);
 
     CHECK(index < FIELDS_MAX);
@@ -238,7 +239,7 @@ static int read_member(struct reader *r)
 /* Reads the next member or element, or the end of the open object or array. */
 static int read_next(struct reader *r)
 {
-    struct level *level = top_level(r);
+    struct decode_level *level = top_level(r);
 
     reader_skip_space(r);
     if (r->at == r->end)

@@ -8,7 +8,7 @@
 #include <string.h>
 
 /* The state of one message that is being converted. */
-struct level {
+struct encode_level {
     struct protojson_members members;
     struct pb_reader reader;
 };
@@ -241,7 +241,7 @@ int open_members(struct protojson_members *members, uint32_t number,
 
 /* Enters the nested message in `field`, and saves the current level in
  * `above`. */
-static int enter(struct buf *above, struct level *level,
+static int enter(struct buf *above, struct encode_level *level,
                  const ProtobufCFieldDescriptor *field,
                  const struct pb_field *value, struct buf *json)
 {
@@ -250,21 +250,22 @@ static int enter(struct buf *above, struct level *level,
     if (value->wire != PB_LEN || depth == PROTOJSON_DEPTH_MAX)
         return ERR_MALFORMED;
     buf_append(above, level, sizeof(*level));
-    *level = (struct level){
+    *level = (struct encode_level){
         .members = {.type = field->descriptor, .depth = depth + 1},
         .reader = pb_over(value->bytes)};
     put_byte(json, '{');
     return 0;
 }
 
-static void leave(struct buf *above, struct level *level, struct buf *json)
+static void leave(struct buf *above, struct encode_level *level,
+                  struct buf *json)
 {
     close_members(&level->members, json);
     above->len -= sizeof(*level);
     memcpy(level, above->data + above->len, sizeof(*level));
 }
 
-static int write_levels(struct buf *above, struct level *level,
+static int write_levels(struct buf *above, struct encode_level *level,
                         struct buf *json)
 {
     for (;;) {
@@ -297,7 +298,7 @@ static int write_levels(struct buf *above, struct level *level,
 int write_members(struct protojson_members *members, struct bytes wire,
                   struct buf *json)
 {
-    struct level level = {*members, pb_over(wire)};
+    struct encode_level level = {*members, pb_over(wire)};
     struct buf above = {0};
     int err = write_levels(&above, &level, json);
 

@@ -16,7 +16,7 @@ static void counted_out(struct call *call, size_t len)
 
 /* rpc_reply copies a response of up to this size, and passes a longer one to
  * the transport in its own buffer. */
-#define COPY_MAX ((size_t)1024)
+#define REPLY_COPY_MAX ((size_t)1024)
 
 /* Counts the response before it is sent, so that a client that has received it
  * finds it in the metrics. As in etcd's interceptor, an error also counts as a
@@ -81,7 +81,7 @@ void rpc_reply(struct rpc_call *pub, struct buf *buf)
     /* Empty `buf` first: it may be in the call's memory, which responding
      * frees. */
     *buf = (struct buf){0};
-    if (taken.len <= COPY_MAX) {
+    if (taken.len <= REPLY_COPY_MAX) {
         rpc_reply_copy(pub, bytes_of(taken.data, taken.len));
         buf_close(&taken);
     } else {

@@ -11,7 +11,7 @@
 #define ESCAPED_MAX (TEXT_MAX * 3)
 
 /* A piece up to this size is always copied. */
-#define COPY_MAX ((size_t)1024)
+#define PIECE_COPY_MAX ((size_t)1024)
 #define TYPE_MAX 128
 #define LITERAL(text)                                                          \
     {                                                                          \
@@ -134,7 +134,7 @@ static void put_copied(struct http2_stream *stream, struct buf *joined)
  * buffers in memory for a few unsent bytes of each. */
 static bool is_worth_sharing(const struct rpc_piece *piece)
 {
-    return piece->shared != NULL && piece->bytes.len > COPY_MAX &&
+    return piece->shared != NULL && piece->bytes.len > PIECE_COPY_MAX &&
            piece->bytes.len >= piece->shared->len / 8;
 }
 

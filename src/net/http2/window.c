@@ -23,7 +23,7 @@
  * narrowed in any case. */
 #define WIDE_KEPT_NS NS_PER_S
 #define WIDE_IDLE_NS (600 * NS_PER_S)
-#define FRAME_BYTES 16384
+#define ONE_FRAME_WINDOW 16384
 
 /* ---- a stream's window ----------------------------------------------- */
 
@@ -143,8 +143,8 @@ void window_acknowledged(struct http2_session *session)
 
         open_window(s);
         if (session->large_ns != 0 && !s->remote_ended && !s->reset &&
-            window_left(s) < FRAME_BYTES)
-            raise_window(s, FRAME_BYTES);
+            window_left(s) < ONE_FRAME_WINDOW)
+            raise_window(s, ONE_FRAME_WINDOW);
     }
 }
 

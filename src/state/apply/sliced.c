@@ -10,8 +10,8 @@
 enum {
     TXN_COMPARE = 1,
     COMPARE_RANGE_END = 64,
-    OP_PUT = 2,
-    OP_TXN = 4,
+    REQUEST_OP_PUT = 2,
+    REQUEST_OP_TXN = 4,
     RANGE_END = 2
 };
 #define SHORT_TXN_FIELDS 16
@@ -35,8 +35,9 @@ static bool is_single_key_op(struct bytes op)
     struct pb_field request;
 
     return pb_next(&r, &request) == PB_FIELD && r.at == r.end &&
-           request.wire == PB_LEN && request.number != OP_TXN &&
-           (request.number == OP_PUT || !has_field(request.bytes, RANGE_END));
+           request.wire == PB_LEN && request.number != REQUEST_OP_TXN &&
+           (request.number == REQUEST_OP_PUT ||
+            !has_field(request.bytes, RANGE_END));
 }
 
 /* Returns whether the transaction touches only a few single keys, as

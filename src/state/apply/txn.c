@@ -257,7 +257,12 @@ int txn_precheck(struct txn_run *run, const Etcdserverpb__TxnRequest *req)
 
 /* etcdserverpb.TxnResponse and ResponseOp (proto/rpc_kv.proto). */
 enum { TXN_SUCCEEDED = 2, TXN_RESPONSES = 3 };
-enum { OP_RANGE = 1, OP_PUT = 2, OP_DELETE = 3, OP_TXN = 4 };
+enum {
+    RESPONSE_OP_RANGE = 1,
+    RESPONSE_OP_PUT = 2,
+    RESPONSE_OP_DELETE = 3,
+    RESPONSE_OP_TXN = 4
+};
 
 static int execute_branch(struct txn_run *run,
                           const Etcdserverpb__TxnRequest *req, struct buf *out);
@@ -313,19 +318,19 @@ static int execute_op(struct txn_run *run, const Etcdserverpb__RequestOp *op,
     switch (op->request_case) {
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
         /* The range sees the writes of the preceding operations. */
-        mark = encode_begin(out, OP_RANGE);
+        mark = encode_begin(out, RESPONSE_OP_RANGE);
         err = execute_range(run, op->request_range, out);
         break;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
-        mark = encode_begin(out, OP_PUT);
+        mark = encode_begin(out, RESPONSE_OP_PUT);
         err = put_execute(run, op->request_put, bare, out);
         break;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-        mark = encode_begin(out, OP_DELETE);
+        mark = encode_begin(out, RESPONSE_OP_DELETE);
         err = delete_execute(run, op->request_delete_range, bare, out);
         break;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
-        mark = encode_begin(out, OP_TXN);
+        mark = encode_begin(out, RESPONSE_OP_TXN);
         /* As in etcd, a nested transaction's header is empty. */
         apply_put_header(out, &bare);
         err = execute_branch(run, op->request_txn, out);

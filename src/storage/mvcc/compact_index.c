@@ -7,7 +7,7 @@
  * lock. */
 #define CHUNK_ITEMS 64
 #define CHUNK_BYTES 1048576 /* of removed keys */
-#define CHUNK_REVS 1024
+#define CHUNK_DROPPED_REVS 1024
 /* Each chunk counts as at least this many revisions of a step's budget, so that
  * a step also ends if it drops nothing. */
 #define CHUNK_COST 4
@@ -43,7 +43,7 @@ static bool compact_chunk(struct compaction *c)
     const struct item *item = NULL;
     struct index_cursor cursor;
     size_t start = 0;
-    size_t notes_max = c->n_dropped + CHUNK_REVS;
+    size_t notes_max = c->n_dropped + CHUNK_DROPPED_REVS;
     size_t n_gone = 0;
 
     /* Grow the array before taking the lock, because that may copy

@@ -33,7 +33,7 @@ static double read_ranges(void *arg)
     return (double)readers_ranges(arg);
 }
 
-static double read_keys(void *arg)
+static double read_key_count(void *arg)
 {
     struct mvcc *mvcc = arg;
 
@@ -67,7 +67,8 @@ static const struct {
      "Transactions of more than one operation.", read_txns},
     {METRIC_GAUGE, "etcd_debugging_mvcc_total_put_size_in_bytes",
      "Bytes of keys and values put through this member.", read_put_bytes},
-    {METRIC_GAUGE, "etcd_debugging_mvcc_keys_total", "Live keys.", read_keys},
+    {METRIC_GAUGE, "etcd_debugging_mvcc_keys_total", "Live keys.",
+     read_key_count},
     {METRIC_GAUGE, "etcd_debugging_mvcc_current_revision",
      "The newest revision.", read_current_rev},
     {METRIC_GAUGE, "etcd_debugging_mvcc_compact_revision",

@@ -11,7 +11,8 @@
 /* A delete works in chunks of at most this many keys, and releases the lock
  * between them. */
 #define CHUNK_DELETE 256
-#define CHUNK_BYTES 1048576 /* a chunk also ends at this many key bytes */
+#define CHUNK_DELETE_BYTES                                                     \
+    1048576 /* a chunk also ends at this many key bytes */
 
 static void count_up(_Atomic uint64_t *counter, uint64_t n)
 {
@@ -208,8 +209,8 @@ static void tombstone_keys(struct mvcc *mvcc, const struct bytes *keys,
 
 /* Deletes those of the keys that are live. There must be at most CHUNK_DELETE,
  * in ascending order. */
-static void delete_listed(struct mvcc *mvcc, const struct bytes *keys, size_t n,
-                          struct deletion *deletion)
+static void delete_live_keys(struct mvcc *mvcc, const struct bytes *keys,
+                             size_t n, struct deletion *deletion)
 {
     struct bytes live[CHUNK_DELETE];
     struct index_finger finger;
@@ -235,9 +236,9 @@ void mvcc_txn_delete_keys(struct mvcc *mvcc, const struct bytes *keys, size_t n)
         size_t bytes = 0;
         size_t len = 0;
 
-        while (len < n && len < CHUNK_DELETE && bytes < CHUNK_BYTES)
+        while (len < n && len < CHUNK_DELETE && bytes < CHUNK_DELETE_BYTES)
             bytes += keys[len++].len;
-        delete_listed(mvcc, keys, len, &deletion);
+        delete_live_keys(mvcc, keys, len, &deletion);
         keys += len;
         n -= len;
     }
@@ -257,7 +258,7 @@ static bool find_live(struct mvcc *mvcc, struct index_cursor *cursor,
     /* Deleted keys that are not yet compacted also count in `visited`, whose
      * limit bounds how long the lock is held. */
     for (size_t visited = 0; visited < 8 * CHUNK_DELETE && *n < CHUNK_DELETE &&
-                             keys->len < CHUNK_BYTES;
+                             keys->len < CHUNK_DELETE_BYTES;
          visited++) {
         const struct item *item;
 
@@ -318,7 +319,7 @@ int64_t mvcc_txn_delete_each(struct mvcc *mvcc, struct bytes key,
     CHECK(mvcc->txn.open);
     mvcc->txn.deletes++;
     if (!range_bounds(end, &bound)) {
-        delete_listed(mvcc, &key, 1, &deletion);
+        delete_live_keys(mvcc, &key, 1, &deletion);
         return deletion.count;
     }
     /* The event loop's reader has no range in progress here, so its `resume`

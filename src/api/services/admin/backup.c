@@ -78,7 +78,7 @@ static bool learner_forwards(const struct rpc_call *call)
     return true;
 }
 
-static const struct rpc_method methods[] = {
+static const struct rpc_method backup_methods[] = {
     {.name = "History",
      .kind = RPC_UNARY,
      .open = open_backup_history,
@@ -92,7 +92,7 @@ static const struct rpc_method methods[] = {
 const struct rpc_service service_backup = {
     .name = "chorad.Backup",
     .exempt = true,
-    .methods = methods,
-    .n = sizeof(methods) / sizeof(methods[0]),
+    .methods = backup_methods,
+    .n = sizeof(backup_methods) / sizeof(backup_methods[0]),
     .no_histograms = true,
 };

@@ -308,7 +308,7 @@ static void open_member_promote(struct rpc_call *call)
     start_change(change);
 }
 
-static const struct rpc_method methods[] = {
+static const struct rpc_method cluster_methods[] = {
     {.name = "MemberAdd", .kind = RPC_UNARY, .open = open_member_add},
     {.name = "MemberRemove", .kind = RPC_UNARY, .open = open_member_remove},
     {.name = "MemberUpdate", .kind = RPC_UNARY, .open = open_member_update},
@@ -319,7 +319,7 @@ static const struct rpc_method methods[] = {
 const struct rpc_service service_cluster = {
     .name = "etcdserverpb.Cluster",
     .exempt = true,
-    .methods = methods,
-    .n = sizeof(methods) / sizeof(methods[0]),
+    .methods = cluster_methods,
+    .n = sizeof(cluster_methods) / sizeof(cluster_methods[0]),
     .preset_metrics = true,
 };

@@ -167,7 +167,7 @@ static void done_watch(struct rpc_call *call)
         rpc_release(call);
 }
 
-static const struct rpc_method methods[] = {
+static const struct rpc_method health_methods[] = {
     {.name = "Check", .kind = RPC_UNARY, .open = open_check},
     {.name = "List", .kind = RPC_UNARY, .open = open_list},
     {.name = "Watch",
@@ -179,7 +179,7 @@ static const struct rpc_method methods[] = {
 const struct rpc_service service_health = {
     .name = "grpc.health.v1.Health",
     .exempt = true,
-    .methods = methods,
-    .n = sizeof(methods) / sizeof(methods[0]),
+    .methods = health_methods,
+    .n = sizeof(health_methods) / sizeof(health_methods[0]),
     .preset_metrics = true,
 };

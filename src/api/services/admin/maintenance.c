@@ -346,7 +346,7 @@ static bool on_learner(const struct rpc_call *call)
     return true;
 }
 
-static const struct rpc_method methods[] = {
+static const struct rpc_method maintenance_methods[] = {
     {.name = "Alarm", .kind = RPC_UNARY, .open = open_alarm},
     {.name = "Status",
      .kind = RPC_UNARY,
@@ -368,7 +368,7 @@ static const struct rpc_method methods[] = {
 const struct rpc_service service_maintenance = {
     .name = "etcdserverpb.Maintenance",
     .exempt = true,
-    .methods = methods,
-    .n = sizeof(methods) / sizeof(methods[0]),
+    .methods = maintenance_methods,
+    .n = sizeof(maintenance_methods) / sizeof(maintenance_methods[0]),
     .preset_metrics = true,
 };

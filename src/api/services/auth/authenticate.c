@@ -15,7 +15,7 @@
 
 /* etcdserverpb.InternalAuthenticateRequest and AuthenticateResponse
  * (proto/). */
-enum { NAME = 1, SIMPLE_TOKEN = 3, RESPONSE_TOKEN = 2 };
+enum { LOGIN_NAME = 1, SIMPLE_TOKEN = 3, RESPONSE_TOKEN = 2 };
 
 struct authentication {
     struct rpc_call *call;
@@ -122,11 +122,11 @@ static void give_out(struct authentication *a)
     struct bytes token = {(const uint8_t *)prefix,
                           auth_new_prefix(services->auth, prefix)};
     uint64_t wall_ns = token.len > 0 ? clock_wall_ns() : 0;
-    size_t size = pb_bytes_size(NAME, a->name) +
+    size_t size = pb_bytes_size(LOGIN_NAME, a->name) +
                   pb_bytes_size(SIMPLE_TOKEN, token) +
                   pb_u64_size(REQUEST_FIELD_LOGIN_TIME, wall_ns);
     uint8_t *payload = arena_alloc(&a->call->arena, size);
-    uint8_t *at = pb_put_bytes(payload, NAME, a->name);
+    uint8_t *at = pb_put_bytes(payload, LOGIN_NAME, a->name);
 
     at = pb_put_bytes(at, SIMPLE_TOKEN, token);
     pb_put_u64(at, REQUEST_FIELD_LOGIN_TIME, wall_ns);

@@ -9,7 +9,7 @@
 
 /* etcdserverpb.AuthUserAddRequest, AuthUserChangePasswordRequest and
  * authpb.UserAddOptions (proto/). */
-enum { NAME = 1, ADD_OPTIONS = 3, ADD_HASHED = 4, CHANGE_HASHED = 3 };
+enum { USER_NAME = 1, ADD_OPTIONS = 3, ADD_HASHED = 4, CHANGE_HASHED = 3 };
 enum { OPTIONS_NO_PASSWORD = 1 };
 
 static struct bytes arena_bytes(struct rpc_call *call, const struct buf *buf)
@@ -34,7 +34,7 @@ static struct bytes with_hash(struct rpc_call *call, struct bytes name,
     struct bytes request;
 
     base64_encode(&text, BASE64_PADDED, bytes_of(hash->data, hash->len));
-    put_field(&out, NAME, name);
+    put_field(&out, USER_NAME, name);
     put_field(&out, field, bytes_of(text.data, text.len));
     request = arena_bytes(call, &out);
     buf_close(&text);
@@ -64,7 +64,7 @@ static void add_without(struct rpc_call *call, struct bytes name)
     struct buf out = {0};
     struct bytes request;
 
-    put_field(&out, NAME, name);
+    put_field(&out, USER_NAME, name);
     put_field(&out, ADD_OPTIONS, bytes_of(options, sizeof(options)));
     request = arena_bytes(call, &out);
     buf_close(&out);

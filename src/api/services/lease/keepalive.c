@@ -23,7 +23,7 @@
 /* The stream stops reading once this many requests wait for the next batch. */
 #define WAITING_MAX NODE_KEPT_MAX
 /* The time budget for permission checks in one task on the main loop. */
-#define CHECK_NS NS_PER_MS
+#define KEEPALIVE_CHECK_NS NS_PER_MS
 /* A cut-off member that still knows a leader lets a renewal wait this many
  * election timeouts before it ends the stream, because the link to the leader
  * may only be slow. */
@@ -93,7 +93,7 @@ static void renewed(struct node_renewal *renewal)
 
 /* Returns how many leading leases of the batch may be renewed now. A renewal
  * keeps the lease's keys alive, so it needs write permission for them. The
- * first denial ends the stream. Leases that are not checked within CHECK_NS are
+ * first denial ends the stream. Leases that are not checked within KEEPALIVE_CHECK_NS are
  * left for a later task. */
 static size_t count_permitted(struct keepalive *k)
 {
@@ -103,7 +103,7 @@ static size_t count_permitted(struct keepalive *k)
     if (k->who == NULL || k->who->rev == 0)
         return k->running.n;
     while (n < k->running.n && k->err == 0 &&
-           (n == 0 || clock_mono_ns() - began_ns < CHECK_NS)) {
+           (n == 0 || clock_mono_ns() - began_ns < KEEPALIVE_CHECK_NS)) {
         k->err = access_lease(k->call, k->who, k->running.items[n].id, true);
         n += k->err == 0;
     }

@@ -165,7 +165,7 @@ static void open_resign(struct rpc_call *call)
         start_step(call, req->leader, bytes_of(NULL, 0), run_resign);
 }
 
-static const struct rpc_method methods[] = {
+static const struct rpc_method election_methods[] = {
     {.name = "Campaign",
      .kind = RPC_UNARY,
      .open = open_campaign,
@@ -187,6 +187,6 @@ static const struct rpc_method methods[] = {
 
 const struct rpc_service service_election = {
     .name = "v3electionpb.Election",
-    .methods = methods,
-    .n = sizeof(methods) / sizeof(methods[0]),
+    .methods = election_methods,
+    .n = sizeof(election_methods) / sizeof(election_methods[0]),
 };

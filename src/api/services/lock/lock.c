@@ -57,7 +57,7 @@ static void open_unlock(struct rpc_call *call)
                       call, key, unlocked);
 }
 
-static const struct rpc_method methods[] = {
+static const struct rpc_method lock_methods[] = {
     {.name = "Lock",
      .kind = RPC_UNARY,
      .open = open_lock,
@@ -68,6 +68,6 @@ static const struct rpc_method methods[] = {
 
 const struct rpc_service service_lock = {
     .name = "v3lockpb.Lock",
-    .methods = methods,
-    .n = sizeof(methods) / sizeof(methods[0]),
+    .methods = lock_methods,
+    .n = sizeof(lock_methods) / sizeof(lock_methods[0]),
 };

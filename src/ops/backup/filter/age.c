@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define BUFFER_BYTES ((size_t)128 << 10)
+#define AGE_BUFFER_BYTES ((size_t)128 << 10)
 #define KEYS_MAX 32
 
 static char age_program[] = "age";
@@ -139,7 +139,7 @@ int filter_encrypt(struct byte_sink **sink, const char *recipients,
         encryptor_close(&filter->base);
         return err;
     }
-    (void)buf_reserve(&filter->output, BUFFER_BYTES);
+    (void)buf_reserve(&filter->output, AGE_BUFFER_BYTES);
     filter->next = *sink;
     *sink = &filter->base;
     return 0;
@@ -163,7 +163,7 @@ struct decryptor {
     struct byte_source *next;
     struct filter_process age;
     struct bytes input; /* the unsent part of `buffer` */
-    uint8_t buffer[BUFFER_BYTES];
+    uint8_t buffer[AGE_BUFFER_BYTES];
 };
 
 static int refill_decryptor(struct decryptor *source, struct errmsg *msg)
