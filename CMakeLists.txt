@@ -160,8 +160,9 @@ chorad_group(cmd)
 chorad_module(logrotate base PkgConfig::ZLIB)
 chorad_module(config data_dir logrotate tls json base PkgConfig::YAML)
 chorad_module(discovery client config codec base)
+chorad_module(host config managed node objstore HEADERS cmd/host.h cmd/former_peers.h)
 chorad_module(app config listener services routes console node peer tls json
-  discovery managed resolv HEADERS chorad/app.h chorad/former_peers.h)
+  discovery host resolv)
 # One folder for each family of commands. tool has the table that dispatches to them.
 chorad_module(cli config client snapshot json managed
   HEADERS cmd/cli.h cmd/connection.h)

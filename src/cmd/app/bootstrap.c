@@ -7,9 +7,9 @@
 #include "chorad/json.h"
 #include "chorad/managed.h"
 #include "chorad/peer.h"
+#include "cmd/host.h"
 #include "discover_dns.h"
 #include "discover_service.h"
-#include "host_tasks.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/data_dir.h"
-#include "chorad/former_peers.h"
+#include "cmd/former_peers.h"
 
 #include <dirent.h>
 #include <stdlib.h>

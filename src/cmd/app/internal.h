@@ -5,7 +5,7 @@
 #include "certificates.h"
 #include "chorad/app.h"
 #include "client_server.h"
-#include "host_tasks.h"
+#include "cmd/host.h"
 #include "loop_timing.h"
 #include "signals.h"
 #include "standby.h"

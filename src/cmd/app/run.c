@@ -166,6 +166,18 @@ static void on_secure_peer(void *arg, int fd)
     node_add_secure_peer_connection(arg, fd);
 }
 
+static int start_managed_host(struct app *app, struct errmsg *msg)
+{
+    const struct url_list *urls = &app->config->listen_join_urls;
+    const struct listener_target target = {host_tasks_on_joiner, app->managed};
+    int err = host_tasks_start(app->managed, app->node, &app->loop, msg);
+
+    for (size_t i = 0; err == 0 && i < urls->n; i++)
+        err = app_listen(app->listeners, &urls->items[i], &target,
+                         "serving join requests", msg);
+    return err;
+}
+
 static int open_ports(struct app *app, struct errmsg *msg)
 {
     int err;
@@ -184,9 +196,8 @@ static int open_ports(struct app *app, struct errmsg *msg)
      * must already listen, so that two members that start together cannot both
      * miss each other. No client is served before the check, because the loop
      * is not running yet. */
-    if (err == 0)
-        err = host_tasks_start(app->managed, app->node, &app->loop,
-                               app->listeners, msg);
+    if (err == 0 && app->managed != NULL)
+        err = start_managed_host(app, msg);
     return err;
 }
 
@@ -235,7 +246,9 @@ static void open_certificates(struct app *app)
     struct errmsg msg = {""};
     const char *stage;
 
-    if (host_tasks_open(app->config, &app->managed, &msg) < 0)
+    if (app->config->cluster_dir[0] != '\0' &&
+        host_tasks_open(app->config, host_metrics_restart_gauge("cluster-dir"),
+                        &app->managed, &msg) < 0)
         log_fatal("failed to start", LOG_STR("error", msg.text));
     /* The peer settings are checked before the client settings, as in etcd. */
     if (peer_tls_open(app->config, &app->peer_tls, &stage, &msg) < 0 ||

@@ -6,7 +6,7 @@
 
 #include "chorad/base/metrics.h"
 #include "chorad/base/units.h"
-#include "join_settings.h"
+#include "cmd/host.h"
 
 #include <fnmatch.h>
 #include <inttypes.h>

@@ -18,8 +18,8 @@
 #include "internal.h"
 
 #include "chorad/data_dir.h"
-#include "chorad/former_peers.h"
 #include "chorad/store.h"
+#include "cmd/former_peers.h"
 
 #define RESTORE_REVISION "restored-revision"
 #define RESTORE_NEW_DATA "restoring"

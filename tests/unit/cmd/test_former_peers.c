@@ -1,5 +1,5 @@
 /* Checks which listeners on a former peer's address prevent a restore. */
-#include "chorad/former_peers.h"
+#include "cmd/former_peers.h"
 
 #include "chorad/base/file.h"
 

@@ -11,8 +11,8 @@
  *                    reason why the member must not start
  *
  * All functions block. */
-#ifndef CHORAD_FORMER_PEERS_H
-#define CHORAD_FORMER_PEERS_H
+#ifndef CHORAD_CMD_FORMER_PEERS_H
+#define CHORAD_CMD_FORMER_PEERS_H
 
 #include "chorad/managed.h"
 

@@ -1,6 +1,6 @@
 /* Checks whether a member still runs on a former peer: a host that belonged to
  * this host's cluster before a restore. */
-#include "chorad/former_peers.h"
+#include "cmd/former_peers.h"
 
 #include "chorad/base/address.h"
 #include "chorad/base/file.h"

@@ -1,5 +1,5 @@
 /* Collects the settings that a member passes to the hosts that it has invited. */
-#include "join_settings.h"
+#include "internal.h"
 
 #include "chorad/data_dir.h"
 #include "chorad/identity.h"

@@ -1,5 +1,5 @@
 /* Derives a managed host's names and its address from the advertised URLs. */
-#include "host_names.h"
+#include "internal.h"
 
 #include "chorad/base/log.h"
 
