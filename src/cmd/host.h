@@ -25,7 +25,6 @@
 #define CHORAD_CMD_HOST_H
 
 #include "chorad/config.h"
-#include "chorad/managed.h"
 
 #include <uv.h>
 
@@ -36,6 +35,7 @@
 struct host_tasks;
 struct metric;
 struct node;
+struct objstore;
 
 /* Reads the cluster directory and renews certificates, so call it before loading them.
  * Borrows `config`. The check sets the gauge `restart_fails` while host.json is unusable.
@@ -53,7 +53,8 @@ void host_tasks_stop(struct host_tasks *tasks);
 /* Waits for the jobs, and frees `tasks`. Accepts NULL. */
 void host_tasks_close(struct host_tasks *tasks);
 
-/* Blocks on the disk. Call managed_settings_close afterwards. */
-struct managed_settings join_settings_collect(const struct config *config);
+/* As objstore_open, with the short timeouts that suit a waiting operator. */
+int host_backup_open(const struct config_backup *backup, struct objstore **out,
+                     struct errmsg *msg);
 
 #endif

@@ -5,7 +5,9 @@
 #include "setting_metrics.h"
 
 #include "chorad/base/metrics.h"
+#include "chorad/base/quote.h"
 #include "chorad/base/units.h"
+#include "chorad/objstore.h"
 #include "cmd/host.h"
 
 #include <fnmatch.h>
@@ -91,14 +93,17 @@ static void export_backup(const struct config_backup *backup)
  * compare. The members' flags can differ for the same endpoint: a joining host
  * gets it as a flag, even if the inviting member has it from a variable or an
  * AWS profile. */
-static void export_s3_endpoint_in_use(const struct config *c)
+static void export_s3_endpoint_in_use(const struct config_backup *backup)
 {
-    struct managed_settings settings = join_settings_collect(c);
-    const char *endpoint = env_list_get(&settings.values, "backup-s3-endpoint");
+    const char *endpoint = backup->s3_endpoint;
+    struct objstore *store = NULL;
+    struct errmsg msg;
 
-    if (endpoint != NULL)
+    if (host_backup_open(backup, &store, &msg) == 0)
+        endpoint = objstore_s3_endpoint(store);
+    if (endpoint[0] != '\0' && quote_is_printable(bytes_of_string(endpoint)))
         export_location("backup-s3-endpoint-in-use", endpoint);
-    managed_settings_close(&settings);
+    objstore_close(store);
 }
 
 static void export_compaction(const struct config *c)
@@ -146,6 +151,6 @@ void setting_metrics_open(const struct config *c)
     export_compaction(c);
     export_backup(&c->backup);
     if (c->cluster_dir[0] != '\0' && strncmp(c->backup.url, "s3:", 3) == 0)
-        export_s3_endpoint_in_use(c);
+        export_s3_endpoint_in_use(&c->backup);
     export_addresses(c);
 }

@@ -7,6 +7,7 @@
 #include "chorad/base/units.h"
 #include "chorad/config.h"
 #include "chorad/objstore.h"
+#include "cmd/host.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -14,28 +15,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define STORE_RETRY_MS 2000
-#define STORE_STALL_MS 8000
 /* How long a joining host waits for the backup to appear: a new cluster may not
  * have uploaded anything yet. */
 #define FIRST_UPLOAD_NS (8 * NS_PER_S)
 #define LIST_PAUSE_NS (500 * NS_PER_MS)
-
-static int open_member_store(const struct config_backup *backup,
-                             struct objstore **out, struct errmsg *msg)
-{
-    const struct objstore_options options = {
-        .endpoint = backup->s3_endpoint,
-        .region = backup->s3_region,
-        .ca_file = backup->s3_ca_file,
-        .credentials_file = backup->s3_credentials_file,
-        .instance_role = backup->s3_instance_role,
-        .unconditional_writes = backup->s3_unconditional_writes,
-        .retry_ms = STORE_RETRY_MS,
-        .stall_ms = STORE_STALL_MS};
-
-    return objstore_open(out, backup->url, &options, msg);
-}
 
 /* A history's folder is named with 16 hexadecimal digits. */
 static bool note_history(void *found, const struct objstore_entry *entry)
@@ -175,7 +158,7 @@ int backup_check(const struct config *config, const struct new_host *new,
                  struct errmsg *msg)
 {
     struct objstore *store = NULL;
-    int err = open_member_store(&config->backup, &store, msg);
+    int err = host_backup_open(&config->backup, &store, msg);
 
     /* The service may get variables from elsewhere, such as a systemd drop-in. */
     if (err < 0 && new->skips_backup_check &&

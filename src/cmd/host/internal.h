@@ -3,6 +3,7 @@
 #define CHORAD_HOST_INTERNAL_H
 
 #include "chorad/base/metrics.h"
+#include "chorad/managed.h"
 #include "chorad/node.h"
 #include "cmd/host.h"
 
@@ -69,6 +70,11 @@ void host_job_wait(struct host_job *job);
 void host_renew_certificates(struct host_tasks *tasks);
 /* Runs the check. */
 void host_check_dir(struct host_job *job);
+
+/* ---- join_settings.c ---- */
+
+/* Blocks on the disk. Call managed_settings_close afterwards. */
+struct managed_settings join_settings_collect(const struct config *config);
 
 /* ---- names.c ---- */
 

@@ -29,16 +29,10 @@ static void collect_setting(struct managed_settings *out, const char *name,
 static void collect_s3_settings(const struct config_backup *backup,
                                 struct managed_settings *out)
 {
-    const struct objstore_options options = {
-        .endpoint = backup->s3_endpoint,
-        .region = backup->s3_region,
-        .ca_file = backup->s3_ca_file,
-        .credentials_file = backup->s3_credentials_file,
-        .instance_role = backup->s3_instance_role};
     struct objstore *store = NULL;
     struct errmsg msg;
 
-    if (objstore_open(&store, backup->url, &options, &msg) == 0) {
+    if (host_backup_open(backup, &store, &msg) == 0) {
         collect_setting(out, "backup-s3-endpoint", objstore_s3_endpoint(store),
                         true);
         collect_setting(out, "backup-s3-region", objstore_s3_region(store),
