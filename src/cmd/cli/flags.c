@@ -118,7 +118,7 @@ const struct flag_info tool_flags[] = {
     {F_SITE, "dir", 0, FLAG_IS_TEXT, AT(cluster.dir), "DIR", NULL,
      "Keep the member's settings, certificates and data in this directory, "
      "and\n"
-     "do not use systemd. By default, they are in /etc/default/chorad,\n"
+     "do not use systemd. By default, they are in " DEFAULT_SETTINGS_FILE ",\n"
      "/etc/chorad and /var/lib/chorad."},
     {F_RECOVER_APPLY, "confirm", 0, FLAG_IS_BOOL, AT(confirm), NULL, NULL,
      "Apply the plan. Without this flag, the command is a dry run."},

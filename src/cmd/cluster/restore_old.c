@@ -1,6 +1,7 @@
 /* Examines the member that a restore replaces, and the cluster that --join enters. */
 #include "restore.h"
 
+#include "chorad/base/defaults.h"
 #include "chorad/base/log.h"
 #include "chorad/base/url_compare.h"
 #include "chorad/identity.h"
@@ -11,11 +12,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 #include <unistd.h>
-
-/* By default, a restore raises the revision by at least this much. A difference
- * of this size may come from an earlier restore, so it is not reported as a
- * number of dropped revisions. */
-#define RAISED_BY 1000000000
 
 /* ---- calls ---- */
 
@@ -134,7 +130,8 @@ void restore_report_dropped(const struct host_restore *r)
     (void)printf("The cluster has reached revision %" PRIu64
                  ", and the source ends at %" PRIu64 ": ",
                  r->old_revision, r->source_revision);
-    if (count < RAISED_BY)
+    /* A larger difference may come from an earlier restore. */
+    if (count < DEFAULT_REVISION_STEP)
         (void)printf("the restore drops at least %" PRIu64 " revision(s).\n",
                      count);
     else

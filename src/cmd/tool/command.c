@@ -1,6 +1,7 @@
 /* Defines the commands and dispatches the command line to one of them. */
 #include "internal.h"
 
+#include "chorad/base/defaults.h"
 #include "chorad/base/log.h"
 #include "chorad/base/spelling.h"
 #include "chorad/config.h"
@@ -137,7 +138,7 @@ const struct command tool_commands[] = {
     {"backup list", "", 0, 0, F_BACKUP | F_REPORT_OUT,
      "show the times and revisions that a continuous backup can restore",
      "Reads only the names of the objects, and needs no private key.\n"
-     "The default location is the one in /etc/default/chorad.",
+     "The default location is the one in " DEFAULT_SETTINGS_FILE ".",
      cluster_backup_list_run},
     {"backup verify", "", 0, 0,
      F_BACKUP | F_HISTORY | F_DECRYPT | F_VERIFY | F_DRY_RUN | F_REPORT_OUT |

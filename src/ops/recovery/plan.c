@@ -1,11 +1,9 @@
 /* Chooses among the reports of a plan, and determines what the choice may lose. */
 #include "chorad/recovery.h"
 
-#include <inttypes.h>
+#include "chorad/base/defaults.h"
 
-/* An automatically chosen revision is a multiple of this, as in a restore from
- * a continuous backup. */
-#define REVISION_STEP UINT64_C(1000000000)
+#include <inttypes.h>
 
 const struct recovery_member *recovery_find_member(
     const struct recovery_report *report, uint64_t id)
@@ -195,7 +193,7 @@ int recovery_set_revision(struct recovery_plan *plan, const uint64_t *bump,
         for (size_t i = 0; i < plan->count; i++)
             if (from < revision_bound(&plan->reports[i]))
                 from = revision_bound(&plan->reports[i]);
-        by = 2 * REVISION_STEP - from % REVISION_STEP;
+        by = 2 * DEFAULT_REVISION_STEP - from % DEFAULT_REVISION_STEP;
     }
     if (from > INT64_MAX || by > INT64_MAX - from)
         return err_set(msg, ERR_INVALID,

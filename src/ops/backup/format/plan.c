@@ -2,10 +2,10 @@
  * a target is restored, or explains why no chain reaches the target. */
 #include "chorad/backup.h"
 
+#include "chorad/base/defaults.h"
+
 #include <inttypes.h>
 #include <stdio.h>
-
-#define REVISION_STEP UINT64_C(1000000000)
 
 static uint64_t position_of(struct backup_mark mark,
                             struct backup_target target)
@@ -152,5 +152,5 @@ uint64_t backup_raised_revision(const struct backup_catalog *catalog)
     for (size_t i = 0; i < catalog->history_count; i++)
         if (catalog->histories[i].head.revision > highest)
             highest = catalog->histories[i].head.revision;
-    return (highest / REVISION_STEP + 2) * REVISION_STEP;
+    return (highest / DEFAULT_REVISION_STEP + 2) * DEFAULT_REVISION_STEP;
 }
