@@ -64,38 +64,72 @@ static void close_channel(struct client *client)
     client->addresses = NULL;
 }
 
-/* Opens a channel to the current endpoint, unless there is one. The name of an open
- * channel is resolved again from time to time. No call waits for that lookup, and the
- * channel is replaced only if the addresses or their order have changed. */
+/* Returns the current endpoint's lookup, and starts one if there is none. */
+static struct name_lookup *current_lookup(struct client *client)
+{
+    struct name_lookup **lookup = &client->lookups[client->at];
+
+    if (*lookup == NULL)
+        *lookup = name_lookup_start(client->endpoints[client->at].authority);
+    return *lookup;
+}
+
+static void close_current_lookup(struct client *client)
+{
+    name_lookup_close(client->lookups[client->at]);
+    client->lookups[client->at] = NULL;
+    client->resolved_ns = clock_mono_ns();
+}
+
+static void replace_channel(struct client *client, const char *addresses)
+{
+    close_channel(client);
+    client->channel =
+        channel_open(client->config, &client->endpoints[client->at], addresses);
+    client->addresses = mem_strdup(addresses);
+}
+
+/* Resolves the name of the open channel again from time to time. No call waits for that
+ * lookup, and the channel is replaced only if the addresses or their order have changed. */
+static void refresh_channel(struct client *client)
+{
+    const char *addresses;
+    int err;
+
+    if (client->endpoints[client->at].authority == NULL ||
+        clock_mono_ns() - client->resolved_ns < RESOLVE_AGAIN_NS)
+        return;
+    err = name_lookup_wait(current_lookup(client), 0, &addresses, NULL);
+    if (err == 0 && strcmp(addresses, client->addresses) != 0)
+        replace_channel(client, addresses);
+    if (err != ERR_DEADLINE)
+        close_current_lookup(client);
+}
+
+/* Opens a channel to the current endpoint, unless there is one. */
 static int open_channel(struct client *client, const struct client_call *call,
                         uint64_t deadline_ns, struct errmsg *msg)
 {
     const struct endpoint *endpoint = &client->endpoints[client->at];
-    struct name_lookup **lookup = &client->lookups[client->at];
-    bool is_open = client->channel != NULL;
-    const char *target = endpoint->target;
+    const char *addresses = NULL;
     int err;
 
-    if (endpoint->authority == NULL && !is_open)
-        client->channel = channel_open(client->config, endpoint, target);
-    if (endpoint->authority == NULL ||
-        (is_open && clock_mono_ns() - client->resolved_ns < RESOLVE_AGAIN_NS))
+    if (client->channel != NULL) {
+        refresh_channel(client);
         return 0;
-    if (*lookup == NULL)
-        *lookup = name_lookup_start(endpoint->authority);
-    err = is_open ? name_lookup_wait(*lookup, 0, &target, NULL)
-                  : await_lookup(*lookup, call, deadline_ns, &target, msg);
-    if (err == 0 && (!is_open || strcmp(target, client->addresses) != 0)) {
-        close_channel(client);
-        client->channel = channel_open(client->config, endpoint, target);
-        client->addresses = mem_strdup(target);
     }
-    if (err != ERR_DEADLINE) {
-        name_lookup_close(*lookup);
-        *lookup = NULL;
-        client->resolved_ns = clock_mono_ns();
+    if (endpoint->authority == NULL) {
+        client->channel =
+            channel_open(client->config, endpoint, endpoint->target);
+        return 0;
     }
-    return is_open ? 0 : err;
+    err = await_lookup(current_lookup(client), call, deadline_ns, &addresses,
+                       msg);
+    if (err == 0)
+        replace_channel(client, addresses);
+    if (err != ERR_DEADLINE)
+        close_current_lookup(client);
+    return err;
 }
 
 /* True if the error is transient: another server, or a later retry, may
