@@ -88,8 +88,10 @@ chorad_module(identity data_dir base)
 chorad_module(recovery identity json)
 chorad_module(pki tls base)
 chorad_module(admin client cluster proto)
-chorad_module(managed admin pki auth json HEADERS chorad/managed.h chorad/managed_admin.h)
-chorad_module(doctor quota_fit json base m)
+chorad_module(host_identity)
+chorad_module(managed host_identity admin pki auth json
+  HEADERS chorad/managed.h chorad/managed_admin.h)
+chorad_module(doctor host_identity quota_fit json base m)
 chorad_module(member_status doctor)
 chorad_module(filter base PkgConfig::ZSTD DIR backup/filter)
 chorad_module(objstore curl_client json base PkgConfig::OPENSSL PkgConfig::EXPAT
@@ -158,7 +160,7 @@ chorad_web(console)
 
 chorad_group(cmd)
 chorad_module(logrotate base PkgConfig::ZLIB)
-chorad_module(config data_dir logrotate tls json base PkgConfig::YAML)
+chorad_module(config data_dir managed logrotate tls json base PkgConfig::YAML)
 chorad_module(discovery client config codec base)
 chorad_module(host config managed node objstore HEADERS cmd/host.h cmd/former_peers.h)
 chorad_module(app config listener services routes console node peer tls json

@@ -23,6 +23,7 @@
 #define CHORAD_MANAGED_H
 
 #include "chorad/base/env_file.h"
+#include "chorad/host_identity.h"
 #include "chorad/tls.h"
 
 #define MANAGED_DEFAULT_DIR "/etc/chorad/cluster"
@@ -38,9 +39,7 @@ enum managed_port {
     MANAGED_JOIN_PORT
 };
 
-/* Sizes include the NUL. An identity is a common name, which has at most 64 characters. */
-#define MANAGED_NAME_SIZE 41
-#define MANAGED_IDENTITY_SIZE 65
+/* Sizes include the NUL. */
 #define MANAGED_ADDRESS_SIZE 254
 #define MANAGED_HEX_SIZE 65 /* 256 bits */
 

@@ -20,8 +20,6 @@ int managed_admin_open(const struct managed_admin_config *config,
 
 /* ---- identities ---- */
 
-void managed_identity(const char *name, uint64_t id,
-                      char out[MANAGED_IDENTITY_SIZE]);
 /* Finds the name under which a member has joined. Empty if it has no registered identity. */
 int managed_joined_name(struct admin *admin, uint64_t id,
                         char out[MANAGED_NAME_SIZE], struct errmsg *msg);

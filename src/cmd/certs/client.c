@@ -102,8 +102,9 @@ static int ask_has_root_role(const char *dir, const char *user, bool *out,
 
 static void warn_of_administrator(const char *ca_dir, const char *user)
 {
-    bool is_admin = strcmp(user, "root") == 0 ||
-                    strncmp(user, "member:", strlen("member:")) == 0;
+    bool is_admin =
+        strcmp(user, "root") == 0 ||
+        strncmp(user, HOST_IDENTITY_PREFIX, strlen(HOST_IDENTITY_PREFIX)) == 0;
     struct errmsg msg = {""};
 
     if (!is_admin && managed_file_exists(ca_dir, MANAGED_HOST) &&

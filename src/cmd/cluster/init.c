@@ -37,7 +37,7 @@ static int describe_founder(struct new_host *new, const struct options *options,
         return err_wrap(msg, ERR_INVALID, "--name");
     memcpy(host->name, name, strlen(name) + 1);
     host->is_founder = true;
-    managed_identity(name, random_u64(), host->identity);
+    host_identity_format(name, random_u64(), host->identity);
     return cluster_read_duration(
         "--cert-lifetime", options->cluster.cert_lifetime,
         MANAGED_LIFETIME_MIN_S, &host->lifetime_s, msg);

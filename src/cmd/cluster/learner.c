@@ -107,7 +107,7 @@ static int become_learner(struct join *join, struct errmsg *msg)
         retry_pause("Waiting: ", msg, &reported);
     }
     if (err == 0 && host->identity[0] == '\0')
-        managed_identity(host->name, id, host->identity);
+        host_identity_format(host->name, id, host->identity);
     return err < 0 ? err : record_other_members(join, list, id, msg);
 }
 

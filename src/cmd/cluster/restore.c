@@ -135,7 +135,7 @@ static int restore_first_host(struct host_restore *r, const char *source,
         return err;
     restore_read_old(r);
     host->is_founder = true;
-    managed_identity(host->name, random_u64(), host->identity);
+    host_identity_format(host->name, random_u64(), host->identity);
     err = restore_build(r, source, msg);
     if (err == 0 && is_dry) {
         restore_report_dropped(r);

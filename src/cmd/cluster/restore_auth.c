@@ -10,10 +10,9 @@
 static void collect_host_user(void *arg, struct bytes name)
 {
     char *user = mem_printf("%.*s", (int)name.len, (const char *)name.data);
-    int end = 0;
+    char host[MANAGED_NAME_SIZE];
 
-    (void)sscanf(user, "member:%*40[^:]:%*16[0-9a-f]%n", &end);
-    if (end > 0 && (size_t)end == name.len)
+    if (strlen(user) == name.len && host_identity_parse(user, host))
         env_list_set(arg, user, "");
     free(user);
 }

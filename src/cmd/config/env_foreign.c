@@ -6,15 +6,9 @@
  * variable is ignored only if that is harmless or leaves an optional feature off. */
 #include "sources.h"
 
-#include "chorad/base/file.h"
-#include "chorad/base/mem.h"
+#include "chorad/managed.h"
 
 #include <fnmatch.h>
-#include <stdlib.h>
-
-/* The same name as MANAGED_HOST in chorad/managed.h. The cluster directory of
- * every managed member has this file. */
-#define CLUSTER_DIR_MARK "host.json"
 
 static bool is_named(const struct flag *flag, const char *pattern)
 {
@@ -31,11 +25,8 @@ bool env_depends_on_others(const struct flag *flag)
  * cluster. */
 static bool is_managed(const struct config *config, const char *dir)
 {
-    char *mark = mem_printf("%s/" CLUSTER_DIR_MARK, dir);
-    bool managed = config->listen_join_urls.n > 0 || file_exists(mark);
-
-    free(mark);
-    return managed;
+    return config->listen_join_urls.n > 0 ||
+           managed_file_exists(dir, MANAGED_HOST);
 }
 
 const char *env_ignored_because(const struct flag *flag, const char *value,

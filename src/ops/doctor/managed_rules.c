@@ -6,25 +6,17 @@
  * member by NAME. */
 #include "internal.h"
 
+#include "chorad/host_identity.h"
+
 #include <inttypes.h>
 #include <stdio.h>
-
-/* Returns false unless `user` has the form of an identity. */
-static bool parse_identity(const char *user, struct doctor_text *name)
-{
-    int end = 0;
-
-    return sscanf(user, "member:%40[^:]:%*16[0-9a-f]%n", name->text, &end) ==
-               1 &&
-           end > 0 && user[end] == '\0';
-}
 
 void doctor_add_user(struct doctor_users *users, const char *name)
 {
     struct doctor_text host;
 
     users->has_root |= strcmp(name, "root") == 0;
-    if (!parse_identity(name, &host))
+    if (!host_identity_parse(name, host.text))
         return;
     if (users->host_count < sizeof(users->hosts) / sizeof(users->hosts[0])) {
         users->hosts[users->host_count++] = doctor_text_of(name);
@@ -59,7 +51,7 @@ static bool may_have_identity(struct diagnosis *d,
 
     if (member->name.text[0] == '\0')
         return strcmp(strrchr(user, ':') + 1, diagnosis_name(d, member)) == 0;
-    return parse_identity(user, &name) &&
+    return host_identity_parse(user, name.text) &&
            strcmp(name.text, member->name.text) == 0;
 }
 
@@ -176,7 +168,7 @@ void rule_removed_hosts(struct diagnosis *d)
         const char *user = users->hosts[i].text;
         struct doctor_text name;
 
-        if (has_member(d, user) || !parse_identity(user, &name))
+        if (has_member(d, user) || !host_identity_parse(user, name.text))
             continue;
         if (has_unidentified_member(d)) {
             diagnosis_fail(d,

@@ -10,15 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define IDENTITY_PREFIX "member:%s:"
-
-void managed_identity(const char *name, uint64_t id,
-                      char out[MANAGED_IDENTITY_SIZE])
-{
-    (void)snprintf(out, MANAGED_IDENTITY_SIZE, IDENTITY_PREFIX "%" PRIx64, name,
-                   id);
-}
-
 /* Adds the role that revokes the identity's peer certificate, and then deletes
  * its user. In the other order, a retry after an interruption would not find
  * the identity in the user list, and the role would never be added. */
@@ -52,7 +43,7 @@ int managed_revoke_identities(struct admin *admin, const char *name,
                               struct errmsg *msg)
 {
     const Etcdserverpb__AuthUserListResponse *list;
-    char *prefix = mem_printf(IDENTITY_PREFIX, name);
+    char *prefix = mem_printf(HOST_IDENTITY_PREFIX "%s:", name);
     int err = list_users(admin, &list, msg);
 
     *count = 0;
@@ -78,9 +69,9 @@ int managed_joined_name(struct admin *admin, uint64_t id,
     for (size_t i = 0; err == 0 && i < list->n_users; i++) {
         char identity[MANAGED_IDENTITY_SIZE];
 
-        if (sscanf(list->users[i], "member:%40[^:]", out) != 1)
+        if (!host_identity_parse(list->users[i], out))
             continue;
-        managed_identity(out, id, identity);
+        host_identity_format(out, id, identity);
         if (strcmp(identity, list->users[i]) == 0)
             return 0;
     }
