@@ -20,7 +20,8 @@ int backup_keys_open(struct backup_keys *keys, const struct flag_list *files,
 void backup_keys_close(struct backup_keys *keys);
 
 struct backup_location {
-    const struct options *options;
+    const struct backup_options *options;
+    bool progress; /* as for tool_progress_meter */
     struct backup_keys keys;
     struct objstore *store;
     struct backup_catalog catalog;
@@ -29,12 +30,13 @@ struct backup_location {
 };
 
 /* Whether --backup-url or its variable is set. */
-bool location_is_given(const struct options *options);
+bool location_is_given(const struct backup_options *options);
 
 /* Opens and lists the location that the flags or ETCD_BACKUP_* specify. Close it after
  * an error too. */
 int location_open(struct backup_location *location,
-                  const struct options *options, struct errmsg *msg);
+                  const struct backup_options *options, bool progress,
+                  struct errmsg *msg);
 void location_close(struct backup_location *location);
 
 /* Takes --history, or else the default one. Reports on stderr if there are others. */
@@ -70,13 +72,15 @@ json_object *backup_history_json(uint64_t history);
 /* Prints the object on one line and frees it. */
 void backup_json_print(json_object *object);
 
-struct restore_hook;
+struct restore_request;
 
-/* Restores the target from the location, and prints the restored point. With a `hook`,
- * a target before the default history is looked up in its parents, and the caller
- * reports the new revision and how to start the member. */
-int backup_restore(const struct options *options,
-                   const struct restore_hook *hook, struct errmsg *msg);
+/* Restores the target from the location request->from, which replaces options->url, and
+ * prints the restored point. Chooses the new revision unless `options` has --bump-revision.
+ * With a hook, a target before the default history is looked up in its parents, and the
+ * caller reports the new revision and how to start the member. */
+int backup_restore(const struct restore_request *request,
+                   const struct backup_options *options,
+                   struct backup_target target, struct errmsg *msg);
 
 /* Each returns an `enum exit_code`. */
 int backup_list_run(const struct options *options);

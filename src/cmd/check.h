@@ -8,8 +8,8 @@
 #define CHECK_REPORTED_MAX 100
 
 struct check {
-    const struct options *options;
-    bool quiet; /* collect problems without printing them */
+    bool progress; /* as for tool_progress_meter */
+    bool quiet;    /* collect problems without printing them */
     /* Only warn of inconsistencies that etcd's data can have, and that a member accepts. */
     bool lenient;
     struct place place;
@@ -31,9 +31,10 @@ struct check {
     uint64_t applied_term;
 };
 
-/* Runs all checks on the directory that check->options names. An error means that
+/* Runs all checks on the directory that `options` names. An error means that
  * they could not run. Call check_close in any case. */
-int check_directory(struct check *check, struct errmsg *msg);
+int check_directory(struct check *check, const struct options *options,
+                    struct errmsg *msg);
 /* Opens the store in place.kv_dir, whose pages are verified, and checks its contents. */
 void check_store(struct check *check);
 void check_close(struct check *check);

@@ -242,10 +242,10 @@ int tool_fail(const struct errmsg *msg);
 /* The same for a usage error; returns EXIT_BAD_USAGE. */
 int tool_misuse(const char *text);
 
-/* Starts a progress meter: a bar on a terminal, or else lines if --progress was
- * given. */
-void tool_progress_meter(struct progress_meter *meter,
-                         const struct options *options, const char *what);
+/* Starts a progress meter: a bar on a terminal, or else lines if `progress`
+ * is set. */
+void tool_progress_meter(struct progress_meter *meter, bool progress,
+                         const char *what);
 /* A snapshot_progress_cb whose argument is such a meter. */
 int tool_report(void *meter, const struct snapshot_progress *at);
 

@@ -57,8 +57,8 @@ bool database_is_meant(const char *path);
 int database_open(struct database *db, const char *path, struct errmsg *msg);
 /* Copies the file into the new directory `kv_dir`, and verifies every page and record of
  * the copy. */
-int database_copy(const struct database *db, const char *kv_dir,
-                  const struct options *options, struct errmsg *msg);
+int database_copy(const struct database *db, const char *kv_dir, bool progress,
+                  struct errmsg *msg);
 /* Adds the likely cause and the remedy to `msg`, and returns ERR_CORRUPT. */
 int database_damaged(struct errmsg *msg);
 void database_close(struct database *db);

@@ -31,6 +31,27 @@ struct restore_hook {
         history; /* the default for --history if the backup has it; 0: none */
 };
 
+/* What to restore, and for which member. All pointers are borrowed. */
+struct restore_request {
+    const char *from; /* a path, or a backup's URL */
+    /* These have the meaning of the server's flags. The directories may be NULL. */
+    const char *name;
+    const char *initial_cluster;
+    const char *initial_cluster_token;
+    const char *initial_advertise_peer_urls;
+    const char *data_dir;
+    const char *wal_dir;
+
+    uint64_t bump_revision;
+    bool skip_hash_check;
+    bool progress;                   /* as for tool_progress_meter */
+    const struct restore_hook *hook; /* may be NULL */
+};
+
+/* Returns the request that the flags of a restore command describe. */
+struct restore_request restore_request_of(const struct options *options,
+                                          const char *from);
+
 struct restore_source {
     /* Checks the source before anything is written. */
     int (*check)(void *arg, struct errmsg *msg);
@@ -38,7 +59,6 @@ struct restore_source {
     int (*build)(void *arg, const char *dir, struct restore_edits *edits,
                  struct errmsg *msg);
     void *arg;
-    const struct restore_hook *hook; /* may be NULL */
 };
 
 /* Finds the revision of the newest record. It is 0 if there is none. */
@@ -46,14 +66,14 @@ int restore_newest_revision(struct store *store, int64_t *out,
                             struct errmsg *msg);
 
 /* --data-dir, or its default. The caller frees it. */
-char *restore_data_dir(const struct options *options);
+char *restore_data_dir(const struct restore_request *request);
 
 /* Ends a line of standard output with the flags that start the restored member. */
-void restore_print_start(const struct options *options);
+void restore_print_start(const struct restore_request *request);
 
-/* Creates the data directory for the member that the flags describe. After an error,
+/* Creates the data directory for the member that the request describes. After an error,
  * there is no directory from which that member could start with partial data. */
-int restore_member(const struct options *options,
+int restore_member(const struct restore_request *request,
                    const struct restore_source *source, struct errmsg *msg);
 
 #endif

@@ -4,12 +4,11 @@
 
 #include "cmd/cli.h"
 
-struct restore_hook;
+struct restore_request;
 
-/* Restores options->args[0], and prints what it may lack. With a `hook`, the caller
+/* Restores request->from, and prints what it may lack. With a hook, the caller
  * reports the new revision and how to start the member. */
-int snapshot_restore(const struct options *options,
-                     const struct restore_hook *hook, struct errmsg *msg);
+int snapshot_restore(const struct restore_request *request, struct errmsg *msg);
 
 /* Each returns an `enum exit_code`. */
 int status_run(const struct options *options);

@@ -178,7 +178,7 @@ int backup_list_run(const struct options *options)
 
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    err = location_open(&location, options, &msg);
+    err = location_open(&location, &options->backup, options->progress, &msg);
     if (err == 0)
         print_catalog(&location.catalog,
                       strcmp(options->write_out, "json") == 0);

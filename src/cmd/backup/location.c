@@ -11,16 +11,16 @@
 
 #define HISTORIES_REPORTED 5
 
-bool location_is_given(const struct options *options)
+bool location_is_given(const struct backup_options *options)
 {
-    return options->backup.url != NULL && options->backup.url[0] != '\0';
+    return options->url != NULL && options->url[0] != '\0';
 }
 
 static int open_location_store(void *arg, struct objstore **out,
                                struct errmsg *msg)
 {
     const struct backup_location *location = arg;
-    const struct backup_options *o = &location->options->backup;
+    const struct backup_options *o = location->options;
     const struct objstore_options s3 = {
         .endpoint = o->s3_endpoint,
         .region = o->s3_region,
@@ -34,16 +34,17 @@ static int open_location_store(void *arg, struct objstore **out,
 }
 
 int location_open(struct backup_location *location,
-                  const struct options *options, struct errmsg *msg)
+                  const struct backup_options *options, bool progress,
+                  struct errmsg *msg)
 {
-    const struct backup_options *o = &options->backup;
     int err;
 
-    *location = (struct backup_location){.options = options};
+    *location =
+        (struct backup_location){.options = options, .progress = progress};
     if (!location_is_given(options))
         return err_set(msg, ERR_INVALID,
                        "--backup-url or ETCD_BACKUP_URL is required");
-    err = backup_keys_open(&location->keys, &o->identity_files, msg);
+    err = backup_keys_open(&location->keys, &options->identity_files, msg);
     if (err == 0)
         err = open_location_store(location, &location->store, msg);
     if (err == 0)
@@ -90,7 +91,7 @@ static void report_histories(const struct backup_location *location)
 int location_choose_history(struct backup_location *location,
                             struct errmsg *msg)
 {
-    const char *wanted = location->options->backup.history;
+    const char *wanted = location->options->history;
     const char *url = objstore_url(location->store);
     const struct backup_history *conflict =
         backup_catalog_find_conflict(&location->catalog);
@@ -171,7 +172,7 @@ static void report_replay(void *arg, const char *step, uint64_t done,
 
     if (location->meter.what != step) {
         progress_meter_end(&location->meter);
-        tool_progress_meter(&location->meter, location->options, step);
+        tool_progress_meter(&location->meter, location->progress, step);
     }
     progress_meter_at(&location->meter, done, total, records);
 }

@@ -89,7 +89,7 @@ static int prune_history(struct backup_location *location,
         return err;
     pruning->progress = report_pruning;
     pruning->arg = &location->meter;
-    tool_progress_meter(&location->meter, location->options, "pruning");
+    tool_progress_meter(&location->meter, location->progress, "pruning");
     err = backup_prune(location->store, history, pruning, msg);
     progress_meter_end(&location->meter);
     if (err < 0 || pruning->dry_run)
@@ -133,7 +133,7 @@ int backup_prune_run(const struct options *options)
         return EXIT_BAD_USAGE;
     if (read_retention(options, &retention_ms, &msg) < 0)
         return tool_misuse(msg.text);
-    err = location_open(&location, options, &msg);
+    err = location_open(&location, &options->backup, options->progress, &msg);
     if (err == 0)
         err = location_choose_history(&location, &msg);
     if (err == 0 && retention_ms == NOT_GIVEN)

@@ -19,20 +19,14 @@
 #include <stdlib.h>
 
 struct backup_restore {
-    const struct options *options;
-    const struct restore_hook *hook;
+    const struct restore_request *request;
+    struct backup_options options;
+    bool prints_json;
     struct backup_location location;
     struct backup_target target;
     uint64_t bump; /* given by --bump-revision, or chosen after the replay */
     struct replay_status status;
 };
-
-static int read_restore_flags(struct backup_restore *r, struct errmsg *msg)
-{
-    int err = flags_read_bump(r->options, &r->bump, msg);
-
-    return err < 0 ? err : location_read_target(r->options, &r->target, msg);
-}
 
 static bool mark_reaches(struct backup_mark mark, struct backup_target target)
 {
@@ -73,10 +67,10 @@ static int choose_own_history(struct backup_restore *r, struct errmsg *msg)
 {
     const struct backup_catalog *catalog = &r->location.catalog;
     const struct backup_history *own =
-        backup_catalog_find(catalog, r->hook->history);
+        backup_catalog_find(catalog, r->request->hook->history);
     const struct backup_history *later;
 
-    if (r->hook->history == 0 || backup_newest_chain(own) == NULL ||
+    if (r->request->hook->history == 0 || backup_newest_chain(own) == NULL ||
         own == backup_catalog_find(catalog, 0) ||
         backup_catalog_find_conflict(catalog) != NULL)
         return location_choose_history(&r->location, msg);
@@ -99,8 +93,10 @@ static int check_backup(void *arg, struct errmsg *msg)
 {
     struct backup_restore *r = arg;
     const struct backup_chain *chain;
-    bool is_open_choice = r->hook != NULL && r->options->backup.history == NULL;
-    int err = location_open(&r->location, r->options, msg);
+    bool is_open_choice =
+        r->request->hook != NULL && r->options.history == NULL;
+    int err =
+        location_open(&r->location, &r->options, r->request->progress, msg);
 
     if (err == 0)
         err = is_open_choice ? choose_own_history(r, msg)
@@ -128,7 +124,8 @@ static int choose_edits(struct backup_restore *r, struct restore_edits *edits,
 {
     uint64_t revision = r->status.at.revision;
 
-    if (r->options->backup.bump_revision == NULL)
+    r->bump = r->request->bump_revision;
+    if (r->options.bump_revision == NULL)
         r->bump = backup_raised_revision(&r->location.catalog) - revision;
     if (r->bump > INT64_MAX - revision)
         return err_set(msg, ERR_INVALID,
@@ -209,7 +206,7 @@ static int build_from_backup(void *arg, const char *dir,
     int err;
 
     config.durable = true;
-    config.check_hashes = !r->options->skip_hash_check;
+    config.check_hashes = !r->request->skip_hash_check;
     err = replay_or_take_base(r, &config, &replay, msg);
     if (err == 0) {
         r->status = replay_status(replay);
@@ -272,20 +269,20 @@ static void print_restore_text(const struct backup_restore *r,
             "It has no write after %s, and may lack those of the %" PRIu64
             " ms before, if there were any.\n",
             backup_time_text(r->target.value).text, restore_tolerance_ms(r));
-    if (r->hook != NULL)
+    if (r->request->hook != NULL)
         return;
     if (r->bump > 0)
         (void)printf("The new cluster starts at revision %" PRIu64
                      "; earlier revisions are compacted.\n",
                      at->revision + r->bump);
     (void)printf("Restore the other members with: %s\nThen ", repeat);
-    restore_print_start(r->options);
+    restore_print_start(r->request);
 }
 
 static void print_restore(const struct backup_restore *r)
 {
     const struct backup_history *history = r->location.history;
-    char *data_dir = restore_data_dir(r->options);
+    char *data_dir = restore_data_dir(r->request);
     char *repeat = mem_printf("--history %016" PRIx64 " --to-index %" PRIu64
                               " --bump-revision %" PRIu64,
                               history->id, r->status.at.index, r->bump);
@@ -304,7 +301,7 @@ static void print_restore(const struct backup_restore *r)
             "that "
             "revision, but its users, roles and leases are those of %s\n",
             r->target.value, backup_time_text(r->status.at.time_ms).text);
-    if (strcmp(r->options->write_out, "json") == 0)
+    if (r->prints_json)
         print_restore_json(r, data_dir, repeat);
     else
         print_restore_text(r, repeat);
@@ -314,9 +311,8 @@ static void print_restore(const struct backup_restore *r)
 
 static int restore_and_print(struct backup_restore *r, struct errmsg *msg)
 {
-    struct restore_source source = {check_backup, build_from_backup, r,
-                                    r->hook};
-    int err = restore_member(r->options, &source, msg);
+    struct restore_source source = {check_backup, build_from_backup, r};
+    int err = restore_member(r->request, &source, msg);
 
     if (err == 0)
         print_restore(r);
@@ -324,23 +320,29 @@ static int restore_and_print(struct backup_restore *r, struct errmsg *msg)
     return err;
 }
 
-int backup_restore(const struct options *options,
-                   const struct restore_hook *hook, struct errmsg *msg)
+int backup_restore(const struct restore_request *request,
+                   const struct backup_options *options,
+                   struct backup_target target, struct errmsg *msg)
 {
-    struct backup_restore r = {.options = options, .hook = hook};
-    int err = read_restore_flags(&r, msg);
+    struct backup_restore r = {
+        .request = request, .options = *options, .target = target};
 
-    return err < 0 ? err : restore_and_print(&r, msg);
+    r.options.url = request->from;
+    return restore_and_print(&r, msg);
 }
 
 int backup_restore_run(const struct options *options)
 {
-    struct backup_restore r = {.options = options};
+    struct restore_request request =
+        restore_request_of(options, options->backup.url);
+    struct backup_restore r = {.request = &request, .options = options->backup};
     struct errmsg msg = {""};
 
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    if (read_restore_flags(&r, &msg) < 0)
+    r.prints_json = strcmp(options->write_out, "json") == 0;
+    if (flags_read_bump(options, &request.bump_revision, &msg) < 0 ||
+        location_read_target(options, &r.target, &msg) < 0)
         return tool_misuse(msg.text);
     return restore_and_print(&r, &msg) < 0 ? tool_fail(&msg) : EXIT_OK;
 }

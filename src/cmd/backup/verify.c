@@ -149,7 +149,7 @@ static void ask_for_base(const struct verification *v,
 {
     struct errmsg msg;
 
-    if (!v->location.options->backup.dry_run &&
+    if (!v->location.options->dry_run &&
         backup_mark_needs_base(v->location.store, &chain->base,
                                chain->end.index, true, &msg) < 0)
         (void)fprintf(stderr,
@@ -234,7 +234,7 @@ static void find_lost_bases(struct verification *v)
     for (size_t i = h->object_count; i-- > 0;) {
         char *text;
 
-        if (backup_has_base(h, i) && v->location.options->backup.newest)
+        if (backup_has_base(h, i) && v->location.options->newest)
             return;
         if (h->objects[i].kind != BACKUP_MANIFEST || backup_has_base(h, i) ||
             is_pruned(v, &h->objects[i]))
@@ -254,7 +254,7 @@ static int verify_listed(struct verification *v, struct errmsg *msg)
     if (err < 0)
         return err;
     find_lost_bases(v);
-    for (size_t i = v->location.options->backup.newest ? h->chain_count - 1 : 0;
+    for (size_t i = v->location.options->newest ? h->chain_count - 1 : 0;
          err == 0 && !v->must_restart && i < h->chain_count; i++)
         err = verify_chain(v, &h->chains[i], msg);
     return err;
@@ -282,7 +282,7 @@ static int verify_history(struct verification *v, struct errmsg *msg)
         err = verify_listed(v, msg);
     }
     if (err < 0 || json_object_array_length(v->report.problems) > 0 ||
-        v->location.options->backup.dry_run)
+        v->location.options->dry_run)
         return err;
     return record_verification(v, msg);
 }
@@ -298,7 +298,7 @@ int backup_verify_run(const struct options *options)
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
     verify_report_reset(&v.report);
-    err = location_open(&v.location, options, &msg);
+    err = location_open(&v.location, &options->backup, options->progress, &msg);
     if (err == 0)
         err = location_choose_history(&v.location, &msg);
     if (err == 0)

@@ -61,7 +61,7 @@ static bool check_pages(struct check *c)
     struct errmsg msg = {""};
     int err;
 
-    tool_progress_meter(&c->meter, c->options, "checking pages");
+    tool_progress_meter(&c->meter, c->progress, "checking pages");
     err = store_verify(c->place.kv_dir, &config, &msg);
     progress_meter_end(&c->meter);
     if (err < 0)
@@ -83,11 +83,12 @@ void check_store(struct check *c)
     check_buckets(c);
 }
 
-int check_directory(struct check *c, struct errmsg *msg)
+int check_directory(struct check *c, const struct options *options,
+                    struct errmsg *msg)
 {
     int lock = -1;
     bool sound;
-    int err = place_name(&c->place, c->options, msg);
+    int err = place_name(&c->place, options, msg);
 
     if (err == 0)
         err = place_lock(&c->place, &lock, msg);
@@ -172,7 +173,7 @@ int check_run(const struct options *options)
 {
     struct errmsg msg = {""};
     struct check c = {
-        .options = options,
+        .progress = options->progress,
         /* With JSON output, stdout must have only the final object. */
         .quiet = strcmp(options->write_out, "json") == 0,
     };
@@ -181,7 +182,7 @@ int check_run(const struct options *options)
 
     if (!print_knows(options->write_out))
         return EXIT_BAD_USAGE;
-    err = check_directory(&c, &msg);
+    err = check_directory(&c, options, &msg);
     is_superseded =
         err == 0 && c.is_store_sound &&
         snap_dir_warn_if_newer(data_path(c.place.data_dir, DATA_SNAP).text,

@@ -251,7 +251,7 @@ void check_keys(struct check *c)
     int err;
 
     keys_open(&s.keys);
-    tool_progress_meter(&c->meter, c->options, "checking keys");
+    tool_progress_meter(&c->meter, c->progress, "checking keys");
     err = scan_key_records(&s);
     if (err == 0)
         err = store_load(c->place.store, STORE_LEASE, collect_lease, &s);

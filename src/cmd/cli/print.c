@@ -118,13 +118,12 @@ int print_fields(const char *format, const struct print_field *fields, size_t n)
     return EXIT_OK;
 }
 
-void tool_progress_meter(struct progress_meter *meter,
-                         const struct options *options, const char *what)
+void tool_progress_meter(struct progress_meter *meter, bool progress,
+                         const char *what)
 {
     progress_meter_begin(meter,
-                         progress_meter_style(options->progress
-                                                  ? PROGRESS_METER_LINES
-                                                  : PROGRESS_METER_SILENT),
+                         progress_meter_style(progress ? PROGRESS_METER_LINES
+                                                       : PROGRESS_METER_SILENT),
                          what);
 }
 

@@ -11,7 +11,7 @@ static int run_on_host_backup(int (*run)(const struct options *options),
     struct env_list settings = {0};
     int code;
 
-    if (!location_is_given(given) &&
+    if (!location_is_given(&given->backup) &&
         env_file_read(DEFAULT_SETTINGS_FILE, &settings, NULL) == 0) {
         options.backup.url = env_list_get(&settings, "ETCD_BACKUP_URL");
         restore_take_s3_settings(&settings, &options.backup);

@@ -66,16 +66,16 @@ static void warn_if_recent(const struct backup_history *history)
 static uint64_t read_own_location(struct host_restore *r,
                                   struct restore_edits *edits)
 {
-    struct options own = r->options;
+    struct backup_options own = r->options.backup;
     struct backup_location location;
     const struct backup_history *current;
     struct errmsg msg = {""};
     uint64_t raised = 0;
     int err;
 
-    own.backup.identity_files.count = 0;
-    (void)fprintf(stderr, "Listing the backup location %s.\n", own.backup.url);
-    err = location_open(&location, &own, &msg);
+    own.identity_files.count = 0;
+    (void)fprintf(stderr, "Listing the backup location %s.\n", own.url);
+    err = location_open(&location, &own, false, &msg);
     if (err < 0 && err != ERR_NOTFOUND)
         (void)fprintf(stderr, "Warning: %s\n", msg.text);
     if (err == 0) {
@@ -95,7 +95,7 @@ static uint64_t read_own_location(struct host_restore *r,
                 "Warning: %s holds another backup. This cluster adds a second "
                 "history, so a later restore from there needs --history. For a "
                 "drill, use another --backup-url.\n",
-                own.backup.url);
+                own.url);
         }
         current = backup_catalog_find(&location.catalog, r->old_history);
         if (current != NULL && r->replaces_cluster)
@@ -123,7 +123,7 @@ static int choose_revision_and_parent(struct host_restore *r,
     r->revision = r->old_revision;
     if (r->old_history != 0)
         edits->parent = r->old_history;
-    if (location_is_given(&r->options))
+    if (location_is_given(&r->options.backup))
         raised = read_own_location(r, edits);
     /* The only member of a cluster uploads entries until it is stopped, which
      * happens later. INT64_MAX marks those entries as replaced too. */
@@ -203,6 +203,20 @@ static bool is_closed_to_root(const char *source)
            errno == EACCES;
 }
 
+static int run_restore_request(const struct restore_request *request,
+                               const struct options *options,
+                               struct errmsg *msg)
+{
+    struct backup_target target;
+    int err;
+
+    if (!is_backup_url(request->from))
+        return snapshot_restore(request, msg);
+    err = location_read_target(options, &target, msg);
+    return err < 0 ? err
+                   : backup_restore(request, &options->backup, target, msg);
+}
+
 int restore_build(struct host_restore *r, const char *source,
                   struct errmsg *msg)
 {
@@ -213,18 +227,18 @@ int restore_build(struct host_restore *r, const char *source,
     struct data_path wal;
     char *url = managed_url(host->address, host->port + MANAGED_PEER_PORT);
     char *members = mem_printf("%s=%s", host->name, url);
-    char *file = (char *)(uintptr_t)source;
-    struct options o = r->options;
-    int err = flags_read_bump(&o, &o.bump_revision, msg);
+    struct restore_request request = {
+        .from = source,
+        .name = host->name,
+        .initial_cluster = members,
+        .initial_cluster_token = host->identity,
+        .initial_advertise_peer_urls = url,
+        .skip_hash_check = r->options.skip_hash_check,
+        .progress = true,
+        .hook = &hook,
+    };
+    int err = flags_read_bump(&r->options, &request.bump_revision, msg);
 
-    o.name = host->name;
-    o.initial_advertise_peer_urls = url;
-    o.initial_cluster = members;
-    o.initial_cluster_token = host->identity;
-    o.backup.url = source;
-    o.args = &file;
-    o.write_out = "simple";
-    o.progress = true;
     log_set_level(LOG_ERROR);
     (void)fprintf(stderr, "Reading and verifying %s.\n", source);
     if (err == 0)
@@ -233,13 +247,12 @@ int restore_build(struct host_restore *r, const char *source,
         err = restore_open_new(r, as_member, msg);
     data = restore_new_path(r->build_fds[0]);
     wal = restore_new_path(r->build_fds[1]);
-    o.data_dir = data.text;
-    o.wal_dir = r->wal_dir != NULL ? wal.text : NULL;
+    request.data_dir = data.text;
+    request.wal_dir = r->wal_dir != NULL ? wal.text : NULL;
     if (err == 0 && as_member)
         err = site_enter(r->site, msg);
     if (err == 0)
-        err = is_backup_url(source) ? backup_restore(&o, &hook, msg)
-                                    : snapshot_restore(&o, &hook, msg);
+        err = run_restore_request(&request, &r->options, msg);
     site_leave();
     if (err < 0)
         restore_discard_new(r);
@@ -260,7 +273,7 @@ void restore_report(const struct host_restore *r)
             : "Authentication is on, but it was off in the source. Each "
               "client needs a user with a role. If the source has a user root, "
               "that user keeps its password and is now an administrator.");
-    if (!location_is_given(&r->options))
+    if (!location_is_given(&r->options.backup))
         (void)fprintf(
             stderr,
             "Warning: this cluster has no backup. Unless this is a drill, set "

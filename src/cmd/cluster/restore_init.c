@@ -14,7 +14,7 @@ int restore_check_init(const struct site *site, const struct new_host *new,
     if (err < 0 || source == NULL)
         return err;
     if (options->backup.identity_files.count > 0 &&
-        location_is_given(options) &&
+        location_is_given(&options->backup) &&
         env_list_get(&new->given, "backup-encrypt-to") == NULL)
         return err_set(msg, ERR_INVALID,
                        "the source is encrypted, but the new backups would not "

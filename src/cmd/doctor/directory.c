@@ -94,14 +94,15 @@ static bool is_managed_directory(const char *data_dir)
 }
 
 /* ERR_NOTFOUND if etcd has run since the import, as for a directory without a store. */
-static int check_current_store(struct check *check, struct errmsg *msg)
+static int check_current_store(struct check *check,
+                               const struct options *options,
+                               struct errmsg *msg)
 {
-    const struct options *options = check->options;
     int err;
 
     if (options->data_dir == NULL ||
         !import_is_superseded(options->data_dir, options->wal_dir))
-        return check_directory(check, msg);
+        return check_directory(check, options, msg);
     err = place_name(&check->place, options, msg);
     return err < 0 ? err : ERR_NOTFOUND;
 }
@@ -109,8 +110,8 @@ static int check_current_store(struct check *check, struct errmsg *msg)
 int doctor_collect_directory(const struct options *options,
                              struct doctor_cluster *cluster, struct errmsg *msg)
 {
-    struct check check = {.options = options, .quiet = true};
-    int err = check_current_store(&check, msg);
+    struct check check = {.progress = options->progress, .quiet = true};
+    int err = check_current_store(&check, options, msg);
 
     cluster->offline = true;
     cluster->members_unknown = true;

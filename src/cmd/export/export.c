@@ -105,7 +105,7 @@ static int write_database(struct export *e)
     if (e->fd < 0)
         return err_errno(e->msg, errno, "%s", e->path.text);
     e->buffer = mem_alloc(BUFFER_BYTES);
-    tool_progress_meter(&e->meter, e->options, "exporting");
+    tool_progress_meter(&e->meter, e->options->progress, "exporting");
     err = read_exported_store(e);
     if (err == 0)
         err = flush_image(e);

@@ -88,7 +88,7 @@ static int hash_file(const struct options *options, struct mvcc_hash *out,
     if (err == 0) {
         struct snapshot_build build = {image.file, dir, tool_report, &meter};
 
-        tool_progress_meter(&meter, options, "reading");
+        tool_progress_meter(&meter, options->progress, "reading");
         err = snapshot_build(&build, &info, msg);
         progress_meter_end(&meter);
         if (err == 0)
@@ -110,7 +110,7 @@ static int hash_database(const struct options *options, struct mvcc_hash *out,
     if (err == 0)
         err = tool_make_temp_dir("hashkv", &dir, msg);
     if (err == 0)
-        err = database_copy(&db, dir, options, msg);
+        err = database_copy(&db, dir, options->progress, msg);
     if (err == 0)
         err = hash_built(dir, db.snap_dir, options, out, msg);
     if (dir != NULL)

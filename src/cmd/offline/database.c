@@ -137,8 +137,8 @@ static int report_verified(void *meter, uint64_t done, uint64_t total)
     return 0;
 }
 
-int database_copy(const struct database *db, const char *kv_dir,
-                  const struct options *options, struct errmsg *msg)
+int database_copy(const struct database *db, const char *kv_dir, bool progress,
+                  struct errmsg *msg)
 {
     struct progress_meter meter;
     bool spans_commits = false;
@@ -150,7 +150,7 @@ int database_copy(const struct database *db, const char *kv_dir,
     int err = store_copy_file(db->file, kv_dir, msg);
 
     if (err == 0) {
-        tool_progress_meter(&meter, options, "checking pages");
+        tool_progress_meter(&meter, progress, "checking pages");
         err = store_verify(kv_dir, &verify, msg);
         progress_meter_end(&meter);
     }

@@ -28,7 +28,7 @@
 #define TERM 1
 
 struct restore {
-    const struct options *options;
+    const struct restore_request *request;
     struct config config;
     struct cluster_member *members; /* sorted by id */
     uint64_t *ids;
@@ -46,17 +46,17 @@ struct restore {
 /* Parses and checks the flags with the server's own configuration code. */
 static int read_settings(struct restore *r)
 {
-    const struct options *o = r->options;
+    const struct restore_request *request = r->request;
     char *argv[] = {
         (char[]){"chorad"},
         (char[]){"--name"},
-        (char *)(uintptr_t)o->name,
+        (char *)(uintptr_t)request->name,
         (char[]){"--initial-cluster"},
-        (char *)(uintptr_t)o->initial_cluster,
+        (char *)(uintptr_t)request->initial_cluster,
         (char[]){"--initial-cluster-token"},
-        (char *)(uintptr_t)o->initial_cluster_token,
+        (char *)(uintptr_t)request->initial_cluster_token,
         (char[]){"--initial-advertise-peer-urls"},
-        (char *)(uintptr_t)o->initial_advertise_peer_urls,
+        (char *)(uintptr_t)request->initial_advertise_peer_urls,
         NULL,
     };
     char *env[] = {NULL};
@@ -215,7 +215,7 @@ static int save_voters(const struct restore *r, struct store *store)
 
 static int edit_store(struct restore *r, struct store *store)
 {
-    const struct restore_hook *hook = r->source->hook;
+    const struct restore_hook *hook = r->request->hook;
     int err = save_voters(r, store);
 
     if (err == 0)
@@ -430,14 +430,14 @@ static int make_elsewhere(struct restore *r, const char *wal_dir)
     return err;
 }
 
-static bool has_wal_dir(const struct options *options)
+static bool has_wal_dir(const struct restore_request *request)
 {
-    return options->wal_dir != NULL && options->wal_dir[0] != '\0';
+    return request->wal_dir != NULL && request->wal_dir[0] != '\0';
 }
 
 static int restore_all(struct restore *r)
 {
-    return has_wal_dir(r->options) ? make_elsewhere(r, r->options->wal_dir)
+    return has_wal_dir(r->request) ? make_elsewhere(r, r->request->wal_dir)
                                    : make_within(r);
 }
 
@@ -452,32 +452,49 @@ static void close_restore(struct restore *r)
     config_close(&r->config);
 }
 
-char *restore_data_dir(const struct options *options)
+struct restore_request restore_request_of(const struct options *options,
+                                          const char *from)
 {
-    return options->data_dir != NULL && options->data_dir[0] != '\0'
-               ? mem_strdup(options->data_dir)
-               : mem_printf("%s.etcd", options->name);
+    return (struct restore_request){
+        .from = from,
+        .name = options->name,
+        .initial_cluster = options->initial_cluster,
+        .initial_cluster_token = options->initial_cluster_token,
+        .initial_advertise_peer_urls = options->initial_advertise_peer_urls,
+        .data_dir = options->data_dir,
+        .wal_dir = options->wal_dir,
+        .bump_revision = options->bump_revision,
+        .skip_hash_check = options->skip_hash_check,
+        .progress = options->progress,
+    };
 }
 
-void restore_print_start(const struct options *options)
+char *restore_data_dir(const struct restore_request *request)
 {
-    char *data_dir = restore_data_dir(options);
+    return request->data_dir != NULL && request->data_dir[0] != '\0'
+               ? mem_strdup(request->data_dir)
+               : mem_printf("%s.etcd", request->name);
+}
 
-    (void)printf("start chorad --name %s with --data-dir %s", options->name,
+void restore_print_start(const struct restore_request *request)
+{
+    char *data_dir = restore_data_dir(request);
+
+    (void)printf("start chorad --name %s with --data-dir %s", request->name,
                  data_dir);
-    if (has_wal_dir(options))
-        (void)printf(" --wal-dir %s", options->wal_dir);
+    if (has_wal_dir(request))
+        (void)printf(" --wal-dir %s", request->wal_dir);
     (void)putchar('\n');
     free(data_dir);
 }
 
-int restore_member(const struct options *options,
+int restore_member(const struct restore_request *request,
                    const struct restore_source *source, struct errmsg *msg)
 {
-    struct restore r = {.options = options, .source = source, .msg = msg};
+    struct restore r = {.request = request, .source = source, .msg = msg};
     int err;
 
-    r.data_dir = restore_data_dir(options);
+    r.data_dir = restore_data_dir(request);
     err = read_settings(&r);
     if (err == 0) {
         name_members(&r);

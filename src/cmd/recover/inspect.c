@@ -143,8 +143,8 @@ int recover_inspect(struct check *c, const struct options *options,
     bool has_wal = false;
     int err;
 
-    *c = (struct check){.options = options, .quiet = true};
-    err = check_directory(c, msg);
+    *c = (struct check){.progress = options->progress, .quiet = true};
+    err = check_directory(c, options, msg);
     if (err == 0)
         err = wal_exists(c->place.wal_dir, &has_wal, msg);
     if (err < 0)

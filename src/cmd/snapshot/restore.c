@@ -6,16 +6,16 @@
 #include "chorad/data_dir.h"
 
 struct snapshot_restore {
-    const struct options *options;
+    const struct restore_request *request;
     struct bbolt_file image;
 };
 
 static int check_image(void *arg, struct errmsg *msg)
 {
     struct snapshot_restore *r = arg;
-    const struct options *o = r->options;
+    const struct restore_request *request = r->request;
     bool is_empty = false;
-    int err = bbolt_file_open(&r->image, o->args[0], msg);
+    int err = bbolt_file_open(&r->image, request->from, msg);
 
     /* The snapshot of a cluster without keys is not empty, because it has the
      * members. An error is ignored here, because the later steps report
@@ -26,10 +26,10 @@ static int check_image(void *arg, struct errmsg *msg)
         return err_set(msg, ERR_INVALID,
                        "%s is an empty database that no cluster has used, not "
                        "a backup. Use a snapshot from `etcdctl snapshot save`",
-                       o->args[0]);
+                       request->from);
     /* --skip-hash-check allows a copy of etcd's own database file, which has no
      * trailing checksum. */
-    if (err < 0 || o->skip_hash_check)
+    if (err < 0 || request->skip_hash_check)
         return err;
     if (!r->image.has_sum)
         return err_set(msg, ERR_INVALID,
@@ -48,34 +48,35 @@ static int build_from_image(void *arg, const char *dir,
     struct snapshot_info info;
     int err;
 
-    tool_progress_meter(&meter, r->options, "restoring");
+    tool_progress_meter(&meter, r->request->progress, "restoring");
     err = snapshot_build(&build, &info, msg);
     progress_meter_end(&meter);
     edits->etcd_bytes = info.by_chorad ? 0 : info.bytes;
-    edits->bump_by = r->options->bump_revision;
+    edits->bump_by = r->request->bump_revision;
     return err;
 }
 
-int snapshot_restore(const struct options *options,
-                     const struct restore_hook *hook, struct errmsg *msg)
+int snapshot_restore(const struct restore_request *request, struct errmsg *msg)
 {
-    struct snapshot_restore r = {options, {.file = {.fd = -1}}};
-    struct restore_source source = {check_image, build_from_image, &r, hook};
+    struct snapshot_restore r = {request, {.file = {.fd = -1}}};
+    struct restore_source source = {check_image, build_from_image, &r};
     int err;
 
-    if (database_is_meant(options->args[0]))
-        return salvage_restore(options, hook, msg);
-    err = restore_member(options, &source, msg);
+    if (database_is_meant(request->from))
+        return salvage_restore(request, msg);
+    err = restore_member(request, &source, msg);
     bbolt_file_close(&r.image);
-    if (err == 0 && hook == NULL) {
-        (void)printf("restored %s: ", options->args[0]);
-        restore_print_start(options);
+    if (err == 0 && request->hook == NULL) {
+        (void)printf("restored %s: ", request->from);
+        restore_print_start(request);
     }
     return err;
 }
 
 int restore_run(const struct options *options)
 {
+    struct restore_request request =
+        restore_request_of(options, options->args[0]);
     struct errmsg msg = {""};
 
     if ((options->bump_revision > 0) != options->mark_compacted) {
@@ -84,6 +85,5 @@ int restore_run(const struct options *options)
                     stderr);
         return EXIT_BAD_USAGE;
     }
-    return snapshot_restore(options, NULL, &msg) < 0 ? tool_fail(&msg)
-                                                     : EXIT_OK;
+    return snapshot_restore(&request, &msg) < 0 ? tool_fail(&msg) : EXIT_OK;
 }

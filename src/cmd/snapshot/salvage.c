@@ -15,9 +15,9 @@
 static int open_salvaged(void *arg, struct errmsg *msg)
 {
     struct salvage *s = arg;
-    int err = database_open(&s->db, s->options->args[0], msg);
+    int err = database_open(&s->db, s->request->from, msg);
 
-    if (err < 0 || s->options->skip_hash_check)
+    if (err < 0 || s->request->skip_hash_check)
         return err;
     return err_set(
         msg, ERR_INVALID,
@@ -30,7 +30,7 @@ static int open_salvaged(void *arg, struct errmsg *msg)
 static int check_salvaged(const struct salvage *s, const char *kv_dir,
                           struct errmsg *msg)
 {
-    struct check check = {.options = s->options,
+    struct check check = {.progress = s->request->progress,
                           .quiet = true,
                           .lenient = true,
                           .place.kv_dir = mem_strdup(kv_dir)};
@@ -76,7 +76,7 @@ static uint64_t salvage_origin(const struct salvage *s)
 
     mix.state = prng_next(&mix) ^ s->term;
     mix.state = prng_next(&mix) ^ s->revision;
-    mix.state = prng_next(&mix) ^ s->options->bump_revision;
+    mix.state = prng_next(&mix) ^ s->request->bump_revision;
     return prng_next(&mix) | UINT64_C(1) << 63;
 }
 
@@ -85,8 +85,8 @@ static int build_salvaged(void *arg, const char *dir,
 {
     struct salvage *s = arg;
     struct data_path kv_dir = data_path(dir, DATA_NAME_STORE);
-    uint64_t bump = s->options->bump_revision;
-    int err = database_copy(&s->db, kv_dir.text, s->options, msg);
+    uint64_t bump = s->request->bump_revision;
+    int err = database_copy(&s->db, kv_dir.text, s->request->progress, msg);
 
     if (err == 0)
         err = check_salvaged(s, kv_dir.text, msg);
@@ -176,28 +176,27 @@ static void print_salvaged(const struct salvage *s, bool has_hook)
                               : " Restore all members from the same source.");
     if (has_hook)
         return;
-    if (s->options->bump_revision > 0)
+    if (s->request->bump_revision > 0)
         (void)printf("The new cluster starts at revision %" PRIu64
                      "; earlier revisions are compacted.\n",
-                     s->revision + s->options->bump_revision);
+                     s->revision + s->request->bump_revision);
     else
         (void)puts("If clients have seen a later revision, restart them, or "
                    "restore with --bump-revision and --mark-compacted.");
     if (s->has_alarm)
         (void)puts("An alarm is still active; see `etcdctl alarm list`.");
     (void)fputs("Then ", stdout);
-    restore_print_start(s->options);
+    restore_print_start(s->request);
 }
 
-int salvage_restore(const struct options *options,
-                    const struct restore_hook *hook, struct errmsg *msg)
+int salvage_restore(const struct restore_request *request, struct errmsg *msg)
 {
-    struct salvage s = {.options = options};
-    struct restore_source source = {open_salvaged, build_salvaged, &s, hook};
-    int err = restore_member(options, &source, msg);
+    struct salvage s = {.request = request};
+    struct restore_source source = {open_salvaged, build_salvaged, &s};
+    int err = restore_member(request, &source, msg);
 
     if (err == 0)
-        print_salvaged(&s, hook != NULL);
+        print_salvaged(&s, request->hook != NULL);
     database_close(&s.db);
     return err;
 }

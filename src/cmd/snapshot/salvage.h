@@ -11,7 +11,7 @@ enum salvage_wal {
 };
 
 struct salvage {
-    const struct options *options;
+    const struct restore_request *request;
     struct database db;
     /* The restored state. */
     uint64_t index;
@@ -31,7 +31,6 @@ struct salvage {
 int salvage_replay(struct salvage *s, const char *kv_dir, struct errmsg *msg);
 
 /* As snapshot_restore. */
-int salvage_restore(const struct options *options,
-                    const struct restore_hook *hook, struct errmsg *msg);
+int salvage_restore(const struct restore_request *request, struct errmsg *msg);
 
 #endif

@@ -162,7 +162,7 @@ int status_run(const struct options *options)
     if (database_is_meant(options->args[0]))
         return refuse_database(options->args[0]);
     keys_open(&s.keys);
-    tool_progress_meter(&s.meter, options, "checking");
+    tool_progress_meter(&s.meter, options->progress, "checking");
     err = bbolt_file_open(&image, options->args[0], &msg);
     if (err == 0)
         err = read_records(&s, &msg);

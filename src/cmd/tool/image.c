@@ -11,6 +11,7 @@
 int tool_run_in_image(const struct command *command, struct options options)
 {
     struct errmsg msg = {""};
+    struct restore_request request;
     char *given;
     char *data_dir;
     char *wal_dir;
@@ -21,7 +22,8 @@ int tool_run_in_image(const struct command *command, struct options options)
      * default if --data-dir is missing. */
     if (options.data_dir == NULL && (command->flags & F_MEMBER) == 0)
         return command->run(&options);
-    given = (command->flags & F_MEMBER) != 0 ? restore_data_dir(&options)
+    request = restore_request_of(&options, NULL);
+    given = (command->flags & F_MEMBER) != 0 ? restore_data_dir(&request)
                                              : mem_strdup(options.data_dir);
     options.data_dir = data_dir = config_image_path(given);
     options.wal_dir = wal_dir =

@@ -109,7 +109,8 @@ int undo_choose_history(struct undo_choice *choice, struct errmsg *msg)
 
     if (choice->location.history != NULL)
         return 0;
-    err = location_open(&choice->location, choice->options, msg);
+    err = location_open(&choice->location, &choice->options->backup,
+                        choice->options->progress, msg);
     if (err < 0)
         return err;
     err = backup_read_position(choice->cluster->client,

@@ -23,7 +23,7 @@ static const char *find_undo_misuse(const struct options *options)
     if ((options->to_revision != 0) == (options->to_time != NULL))
         return "specify either --to-revision, with a revision of at least 1, "
                "or --to-time";
-    if (options->to_time != NULL && !location_is_given(options))
+    if (options->to_time != NULL && !location_is_given(&options->backup))
         return "--to-time needs the times in a continuous backup. Pass "
                "--backup-url, or find the revision on the console's Changes "
                "page and pass --to-revision";
@@ -58,7 +58,7 @@ static int open_revision(struct undo_command *command, int64_t revision,
     err = undo_history_open(&command->cluster, revision, out, msg);
     if (err != ERR_COMPACTED)
         return err;
-    if (!location_is_given(command->choice.options))
+    if (!location_is_given(&command->choice.options->backup))
         return err_set(msg, err,
                        "revision %" PRId64 " has been compacted; pass "
                        "--backup-url to read it from a continuous backup",

@@ -24,9 +24,7 @@ void note_progress(struct progress_meter *meter, uint64_t done, uint64_t total,
 static void the_total_is_the_number_of_records(void **state)
 {
     struct fixture *f = *state;
-    struct options options = {0};
-    struct check check = {
-        .options = &options, .quiet = true, .place.store = f->store};
+    struct check check = {.quiet = true, .place.store = f->store};
     char key[16];
 
     for (int i = 0; i < RECORDS; i++) {
