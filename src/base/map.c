@@ -1,6 +1,7 @@
 /* Implements intrusive hash tables. */
 #include "chorad/base/map.h"
 
+#include <sodium/crypto_shorthash_siphash24.h>
 #include <stdlib.h>
 
 /* The initial size is small, because there may be many maps with few items
@@ -87,11 +88,16 @@ struct map_node *map_each(const struct map *map, const struct map_node *node)
 
 uint64_t map_hash(uint64_t seed, struct bytes bytes)
 {
-    uint64_t hash = UINT64_C(0xcbf29ce484222325) ^ seed;
+    const uint64_t key[2] = {seed, ~seed};
+    uint64_t hash;
 
-    for (size_t i = 0; i < bytes.len; i++)
-        hash = (hash ^ bytes.data[i]) * UINT64_C(0x100000001b3);
-    return hash ^ hash >> 32;
+    _Static_assert(sizeof(key) == crypto_shorthash_siphash24_KEYBYTES,
+                   "the key must have SipHash's size");
+    /* This function cannot fail. It has no state and only one implementation,
+     * so it does not need sodium_init. */
+    (void)crypto_shorthash_siphash24((uint8_t *)&hash, bytes.data, bytes.len,
+                                     (const uint8_t *)key);
+    return hash;
 }
 
 void map_close(struct map *map)

@@ -44,8 +44,8 @@ static uint64_t mix_name_word(uint64_t hash, uint64_t word)
     return hash ^ hash >> 32;
 }
 
-/* This runs for each request, so it hashes eight bytes at a time instead of
- * using the bytewise map_hash. */
+/* This runs for each request, so it uses a cheaper hash than map_hash. The
+ * list's fixed size bounds the cost of collisions. */
 void top_name_set(struct top_name *name, uint64_t seed, uint8_t kind,
                   struct bytes text)
 {

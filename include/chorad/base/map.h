@@ -45,8 +45,8 @@ struct map_node *map_next(const struct map_node *node);
  * returned, if the map is closed afterwards. */
 struct map_node *map_each(const struct map *map, const struct map_node *node);
 
-/* Returns FNV-1a, with its high bits mixed into the low ones. With a random
- * seed, clients that choose the bytes cannot choose the bucket. */
+/* Returns SipHash-2-4, keyed with the 64 bits of `seed`. While the seed is random
+ * and secret, clients that choose the bytes cannot choose the bucket. */
 uint64_t map_hash(uint64_t seed, struct bytes bytes);
 
 /* Frees the table, not the items. */

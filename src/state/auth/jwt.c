@@ -9,6 +9,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/duration.h"
+#include "chorad/base/map.h"
 #include "chorad/base/units.h"
 #include <openssl/crypto.h>
 #include <stdlib.h>
@@ -202,11 +203,7 @@ static int verify_token(const struct jwt *jwt, struct bytes token,
  * slot. */
 static uint64_t hash_of_jwt(const struct jwt *jwt, struct bytes token)
 {
-    uint64_t hash = jwt->seed;
-
-    for (size_t i = 0; i < token.len; i++)
-        hash = (hash ^ token.data[i]) * UINT64_C(1099511628211);
-    return hash ^ hash >> 32;
+    return map_hash(jwt->seed, token);
 }
 
 static bool recall_token(struct jwt *jwt, struct bytes token, uint64_t hash,
