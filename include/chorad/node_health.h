@@ -83,17 +83,22 @@ struct node_health {
     enum node_stage stage;
     enum node_stage first_read_stage; /* the first that serves local data */
 
-    bool has_leader;          /* for calls that require one */
-    bool ends_leader_streams; /* all that require one */
+    bool has_leader; /* for calls that require one */
+    /* etcd's rule: every stream that requires a leader ends, because there is none. */
+    bool leader_loss_ends_streams;
+
+    /* The remaining fields are zero with --redirect-clients=false. */
     enum health_admission admission[HEALTH_NEEDS];
     /* A read that is held or redirected is served if a barrier passes meanwhile. */
     bool tries_reads;
     /* As a learner, it treats the Go client's streams as a voter does. That relies on
      * redirection to move them if it is cut off. */
     bool learner_takes_streams;
-    bool is_redirecting;      /* writes, at least */
-    bool ends_leader_watches; /* those that require a leader, of any client */
-    bool ends_watches;        /* the others, of the Go client */
+    bool is_redirecting; /* writes, at least */
+    /* Watches and election observers that require a leader end, for any client. The member
+     * may know a leader, but be behind it or blocked by its disk. */
+    bool outage_ends_leader_watches;
+    bool ends_watches; /* the other watches, of the Go client */
 };
 
 /* A pure function. */

@@ -11,9 +11,9 @@ void services_check_availability(struct services *services,
 
     call_renew_tokens(services, server);
     health_notify_watches(services->admin);
-    if (health.is_redirecting || health.ends_leader_watches ||
+    if (health.is_redirecting || health.outage_ends_leader_watches ||
         health.ends_watches)
         rpc_redirect_streams(server);
-    if (health.ends_leader_streams)
+    if (health.leader_loss_ends_streams)
         rpc_leader_lost(server);
 }

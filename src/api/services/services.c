@@ -104,7 +104,8 @@ static bool expects_leader(const struct node *node)
     if (!node_is_failing_over(node))
         return false;
     health = node_health(node);
-    return !health.ends_leader_streams && !health.ends_leader_watches;
+    return !health.leader_loss_ends_streams &&
+           !health.outage_ends_leader_watches;
 }
 
 bool services_has_leader(void *ctx)

@@ -47,7 +47,8 @@ static void decide_redirection(const struct health_facts *facts,
     health->is_serving &= facts->stage == NODE_SERVING &&
                           !health->is_redirecting && !facts->writes_are_stalled;
     health->tries_reads = state == NODE_DISK_SLOW || state == NODE_DISK_BLOCKED;
-    health->ends_leader_watches = facts->outage >= NODE_OUTAGE_LEADER_LOST;
+    health->outage_ends_leader_watches =
+        facts->outage >= NODE_OUTAGE_LEADER_LOST;
     health->ends_watches = facts->outage == NODE_OUTAGE_LONG;
     health->admission[NEED_COMMIT] = current;
     health->admission[NEED_BARRIER] = current;
@@ -75,7 +76,7 @@ struct node_health health_decide(const struct health_facts *facts)
         .first_read_stage =
             facts->has_caught_up ? NODE_LEADERLESS : NODE_SERVING,
         .has_leader = facts->has_leader,
-        .ends_leader_streams = facts->has_lost_leader,
+        .leader_loss_ends_streams = facts->has_lost_leader,
     };
 
     if (facts->redirects_clients)

@@ -116,6 +116,7 @@ SIM_WRAP(struct node_health, health_decide, const struct health_facts *facts)
 {
     struct node_health health = __real_health_decide(facts);
 
-    health.ends_watches |= watch_ends_early.on && health.ends_leader_watches;
+    health.ends_watches |=
+        watch_ends_early.on && health.outage_ends_leader_watches;
     return health;
 }

@@ -102,10 +102,10 @@ static void check_flag_only_redirects(struct health_facts facts)
     assert_int_equal(off.is_serving, facts.refusal == NULL);
     assert_ptr_equal(off.health_error, given.health_error);
     assert_ptr_equal(off.ready_error, given.ready_error);
-    assert_int_equal(off.ends_leader_streams, facts.has_lost_leader);
-    assert_int_equal(given.ends_leader_streams, facts.has_lost_leader);
+    assert_int_equal(off.leader_loss_ends_streams, facts.has_lost_leader);
+    assert_int_equal(given.leader_loss_ends_streams, facts.has_lost_leader);
     assert_false(off.is_redirecting || off.ends_watches ||
-                 off.ends_leader_watches || off.learner_takes_streams);
+                 off.outage_ends_leader_watches || off.learner_takes_streams);
     for (int need = 0; need < HEALTH_NEEDS; need++)
         assert_int_equal(off.admission[need], ADMIT_SERVE);
 }

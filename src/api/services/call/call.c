@@ -84,7 +84,7 @@ bool call_is_full(const struct rpc_call *call)
 void call_end_if_leader_lost(struct rpc_call *call)
 {
     if (call->has_leader &&
-        node_health(services_of(call)->node).ends_leader_watches)
+        node_health(services_of(call)->node).outage_ends_leader_watches)
         rpc_finish(call, ERR_NO_LEADER);
 }
 
