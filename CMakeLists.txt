@@ -107,7 +107,8 @@ chorad_module(member_table data_dir request wal HEADERS node/member_table.h)
 chorad_module(import member_table identity quota_fit snapshot alarm)
 chorad_module(node_flow base DIR flow
   HEADERS chorad/batching.h chorad/write_limits.h chorad/write_rate.h)
-chorad_module(node_health raft DIR health HEADERS chorad/node_health.h node/health/report.h)
+chorad_module(node_health raft DIR health
+  HEADERS chorad/node_health.h node/health.h node/health/report.h)
 chorad_module(node_engine node_flow node_health request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h)
 chorad_module(node_domain node_flow domain

@@ -59,6 +59,7 @@
 #include "chorad/node_request.h"
 #include "chorad/raft.h"
 #include "chorad/wal.h"
+#include "node/health.h"
 #include <protobuf-c/protobuf-c.h>
 #include <uv.h>
 

@@ -1,4 +1,5 @@
-/* Collects the facts of chorad/node_health.h from the node's parts. */
+/* Collects the facts of chorad/node_health.h from the node's parts, and exports the
+ * health state as a metric. */
 #include "internal.h"
 
 void node_check_listener(struct node *node)
@@ -31,4 +32,22 @@ struct node_health node_health(const struct node *node)
                               atomic_load(&status->commit_is_stalled),
         .redirects_clients = node->config.redirect_clients,
     });
+}
+
+static double read_redirecting(void *arg)
+{
+    return node_health(arg).is_redirecting;
+}
+
+void node_health_metrics_open(struct node *node)
+{
+    metric_read(
+        METRIC_GAUGE, "chorad_redirecting_clients",
+        "1 while this member is cut off or stalled and redirects clients.",
+        NULL, 0, (struct metric_source){read_redirecting, node});
+}
+
+void node_health_metrics_close(struct node *node)
+{
+    metric_forget(node);
 }

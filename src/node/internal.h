@@ -67,6 +67,8 @@ struct node {
 /* Publishes the result of members_listener_mismatch to other threads. Call it at startup
  * and on every tick. */
 void node_check_listener(struct node *node);
+void node_health_metrics_open(struct node *node);
+void node_health_metrics_close(struct node *node);
 
 /* ---- hooks.c: callbacks for the engine and the domain ---- */
 

@@ -152,6 +152,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     rejoin_open(&node->rejoin);
     leases_open(&node->leases);
     token_file_open(&node->token_file, &node->domain);
+    node_health_metrics_open(node);
     engine_start(&node->engine);
     members_changed(&node->members);
     node_check_listener(node);
@@ -189,6 +190,7 @@ static void on_works_ended(void *arg)
 {
     struct node *node = arg;
 
+    node_health_metrics_close(node);
     close_parts(node);
     engine_close_handles(&node->engine, on_handles_closed);
 }

@@ -37,7 +37,7 @@ const struct gateway_path *head_path(const struct http_exchange *x);
 bool head_metadata(struct http_exchange *x, struct rpc_metadata *metadata,
                    int *code, struct buf *error);
 
-/* ---- redirect.c: closing the connection, so that the client tries another member ---- */
+/* ---- redirect_by_closing.c: making the client try another member ---- */
 
 /* False for an operator's calls, which ask about this member and need its reason. */
 bool redirect_is_possible(const struct gateway *gateway,

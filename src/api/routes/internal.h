@@ -53,7 +53,7 @@ void reply_send(struct http_exchange *x, struct reply *reply);
 void reply_close(struct reply *reply);
 
 /* Responds with 307 and returns true if the path is not canonical. */
-bool redirect_if_needed(struct http_exchange *x, bool has_gateway);
+bool redirect_to_canonical_path(struct http_exchange *x, bool has_gateway);
 
 /* Sets the status, and a body of `text` and a newline, like Go's http.Error. */
 void reply_error(struct reply *reply, unsigned status, const char *text);

@@ -81,7 +81,7 @@ static void route_request(struct http_exchange *x)
         reply_send(x, &reply);
         return;
     }
-    if (redirect_if_needed(x, has_gateway))
+    if (redirect_to_canonical_path(x, has_gateway))
         return;
     if (has_gateway && gateway_owns(http_path(x))) {
         pass_to_gateway(x);

@@ -1,6 +1,7 @@
 /* Delays new calls while this member catches up after its startup, or is
  * unavailable. A call of etcd's Go client may then be redirected: it is refused
  * with ERR_RETRY_ELSEWHERE, and the client retries it at its next endpoint.
+ * node/health/redirection.c decides which calls are held or redirected.
  *
  * All this happens before the call's handler runs. A refused call was therefore
  * never proposed, and a delayed call's permissions are checked after the

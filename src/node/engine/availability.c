@@ -126,19 +126,14 @@ static enum node_outage classify_outage(const struct engine *engine)
 static void log_redirection(enum node_availability before,
                             enum node_availability now)
 {
-    static const char *const reasons[] = {
-        [NODE_DISK_BLOCKED] = "the disk is stalled; check the disk",
-        [NODE_BEHIND] = "this member is not current; check its disk and its "
-                        "link to the leader",
-        [NODE_CUT_OFF] = "this member reaches no leader; check the other "
-                         "members and the network",
-    };
+    bool was_redirecting = health_redirection_reason(before) != NULL;
+    const char *reason = health_redirection_reason(now);
 
-    if (before < NODE_DISK_BLOCKED && now >= NODE_DISK_BLOCKED) {
+    if (!was_redirecting && reason != NULL) {
         MARK_RARE("engine: member becomes unavailable");
         log_warn("redirecting clients to other members",
-                 LOG_STR("reason", reasons[now]));
-    } else if (before >= NODE_DISK_BLOCKED && now < NODE_DISK_BLOCKED) {
+                 LOG_STR("reason", reason));
+    } else if (was_redirecting && reason == NULL) {
         log_info("no longer redirecting clients");
     }
 }

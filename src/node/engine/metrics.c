@@ -37,13 +37,6 @@ static double read_installing(void *arg)
     return atomic_load(&engine->appends.installed) != NULL;
 }
 
-static double read_redirecting(void *arg)
-{
-    const struct engine *engine = arg;
-    return engine->config.redirect_clients &&
-           atomic_load(&engine->status.availability) >= NODE_DISK_BLOCKED;
-}
-
 static const struct {
     const char *name;
     const char *help;
@@ -64,9 +57,6 @@ static const struct {
     {"etcd_server_snapshot_apply_in_progress_total",
      "1 if the server is applying the incoming snapshot. 0 if none.",
      read_installing},
-    {"chorad_redirecting_clients",
-     "1 while this member is cut off or stalled and redirects clients.",
-     read_redirecting},
 };
 
 void engine_metrics_open(struct engine *engine)

@@ -1,5 +1,5 @@
 /* Computes a member's health state from its facts. */
-#include "chorad/node_health.h"
+#include "node/health.h"
 
 #include <stddef.h>
 
@@ -33,43 +33,13 @@ static const char *decide_ready_error(const struct health_facts *facts)
                : NULL;
 }
 
-/* A call is redirected only if the member lacks what that call needs. */
-static void decide_redirection(const struct health_facts *facts,
-                               struct node_health *health)
-{
-    enum node_availability state = facts->availability;
-    enum health_admission current = state >= NODE_DISK_BLOCKED ? ADMIT_REDIRECT
-                                    : state != NODE_AVAILABLE  ? ADMIT_HOLD
-                                                               : ADMIT_SERVE;
-
-    health->learner_takes_streams = true;
-    health->is_redirecting = current == ADMIT_REDIRECT;
-    health->is_serving &= facts->stage == NODE_SERVING &&
-                          !health->is_redirecting && !facts->writes_are_stalled;
-    health->tries_reads = state == NODE_DISK_SLOW || state == NODE_DISK_BLOCKED;
-    health->outage_ends_leader_watches =
-        facts->outage >= NODE_OUTAGE_LEADER_LOST;
-    health->ends_watches = facts->outage == NODE_OUTAGE_LONG;
-    health->admission[NEED_COMMIT] = current;
-    health->admission[NEED_BARRIER] = current;
-    if (state == NODE_ELECTING || state == NODE_CUT_OFF)
-        health->admission[NEED_LEADER] = current;
-    if (health->ends_watches)
-        health->admission[NEED_EVENTS] = ADMIT_REDIRECT;
-    /* Until it has caught up, a member lacks what any call needs. The clients of a sole
-     * voter have no other member to go to. */
-    if (facts->stage != NODE_SERVING && !facts->is_sole_voter)
-        for (int need = NEED_NOTHING + 1; need < HEALTH_NEEDS; need++)
-            health->admission[need] = ADMIT_REDIRECT;
-}
-
 struct node_health health_decide(const struct health_facts *facts)
 {
     struct node_health health = {
         .refusal = facts->refusal,
         .health_error = decide_health_error(facts),
         .ready_error = decide_ready_error(facts),
-        /* decide_redirection adds conditions to `is_serving`. */
+        /* health_decide_redirection adds conditions to `is_serving`. */
         .is_serving = facts->refusal == NULL,
         .stage = facts->stage,
         /* The store of a member that has never caught up may be empty. */
@@ -80,6 +50,6 @@ struct node_health health_decide(const struct health_facts *facts)
     };
 
     if (facts->redirects_clients)
-        decide_redirection(facts, &health);
+        health_decide_redirection(facts, &health);
     return health;
 }

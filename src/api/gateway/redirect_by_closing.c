@@ -1,4 +1,5 @@
-/* Decides when the gateway closes the connection instead of responding with an error.
+/* Lists the errors for which the gateway closes the connection instead of responding.
+ * node/health/redirection.c describes the other ways in which a client is redirected.
  *
  * HTTP clients such as Patroni try their next endpoint only if the connection fails, as it
  * does when etcd is not running. They take any response as the cluster's verdict. */

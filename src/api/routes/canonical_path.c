@@ -91,7 +91,7 @@ static void send_redirect(struct http_exchange *x, struct bytes path,
     buf_close(&url);
 }
 
-bool redirect_if_needed(struct http_exchange *x, bool has_gateway)
+bool redirect_to_canonical_path(struct http_exchange *x, bool has_gateway)
 {
     static const char old_prefix[] = "/v3beta/";
     const char *target = http_target(x);
