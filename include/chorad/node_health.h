@@ -1,6 +1,7 @@
 /* Derives one health state from the facts that a member knows about itself. The HTTP
  * checks, the gRPC Health service, the admission of calls and the console all read that
- * state. docs/reference/health.md prints its table. */
+ * state. node/health.h has the terms and invariants, and docs/reference/health.md prints
+ * the table. */
 #ifndef CHORAD_NODE_HEALTH_H
 #define CHORAD_NODE_HEALTH_H
 

@@ -206,28 +206,6 @@ struct freshness {
     uint64_t awake_since_ns;
 };
 
-/* availability.c */
-struct availability {
-    uint64_t leaderless_ticks;
-    uint64_t unconfirmed_ticks; /* since its last read barrier passed */
-    uint64_t
-        unreached_ticks; /* that read rounds have waited since the last result */
-    uint64_t detached_ticks; /* consecutive; see is_detached */
-    uint64_t unfed_ticks; /* since a barrier passed or an entry was applied */
-    /* Messages with entries that have arrived since an append last finished. One append
-     * may cover several. */
-    uint64_t unsynced_messages;
-    /* At the last tick. */
-    uint64_t applied;
-    uint64_t finished_appends;
-};
-
-/* stage.c */
-struct first_barrier {
-    uint64_t wal_commit; /* the commit index at startup */
-    uint64_t leaderless_ticks;
-};
-
 /* replay.c and catch_up.c */
 struct startup_replay {
     bool active;

@@ -153,7 +153,7 @@ void engine_ask_leader(struct engine *engine);
 /* The same, only if this member may be stale. */
 void engine_refresh(struct engine *engine);
 
-/* ---- availability.c ---- */
+/* ---- health_samples.c ---- */
 
 /* Call it on every tick, after engine_check_stall. */
 void engine_check_availability(struct engine *engine);
@@ -161,9 +161,6 @@ void engine_check_availability(struct engine *engine);
 void engine_confirm_availability(struct engine *engine);
 /* Records that this member has learned of another member's leadership. */
 void engine_reset_leaderless_time(struct engine *engine);
-
-/* ---- stage.c ---- */
-
 /* Call it on every tick, and when a leader is found. */
 void engine_check_stage(struct engine *engine, uint64_t now_ns);
 /* Records that every write from before this member's startup is applied. */

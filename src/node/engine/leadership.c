@@ -247,8 +247,7 @@ bool engine_campaign_alone(struct engine *engine)
 {
     /* Wait until all committed entries are applied: they may add other voters. */
     if (engine->leadership.campaigned || engine_ends(engine) ||
-        engine->raft == NULL || engine->conf.voters.count != 1 ||
-        engine->conf.voters.ids[0] != engine->config.member_id ||
+        engine->raft == NULL || !engine_is_sole_voter(engine) ||
         engine->leader != RAFT_NONE ||
         engine->applied < atomic_load(&engine->status.commit))
         return false;

@@ -148,7 +148,7 @@ void engine_reads_ready(struct engine *engine, const struct raft_read *reads,
         if (clock_mono_ns() - engine->reads.round_started_ns > SLOW_ROUND_NS)
             metric_inc(engine->metrics.read_slow);
         engine->reads.round = NULL;
-        engine->availability.unreached_ticks = 0;
+        availability_note_read_index(&engine->availability);
         while (barrier != NULL) {
             struct node_barrier *next = barrier->next;
             /* Invariant 5 of engine.h: a round that began before the barrier

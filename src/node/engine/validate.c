@@ -101,7 +101,7 @@ const char *engine_receive(struct engine *engine,
     engine_read_report(engine, message);
     engine_expect_leader(engine, message);
     if (message->type == RAFT_MSG_APP && message->entry_count > 0)
-        engine->availability.unsynced_messages++;
+        availability_note_entries(&engine->availability);
     /* Defer a proposal instead of dropping it. Its sender would not be
      * notified, and would wait for the full request timeout. */
     err = engine_must_defer(engine, message) ? ERR_AGAIN

@@ -1,6 +1,7 @@
 /* Computes a member's health state from its facts. */
 #include "node/health.h"
 
+#include "chorad/base/check.h"
 #include <stddef.h>
 
 /* In etcd, a stalled disk blocks the linearizable read and so fails the HTTP checks. In
@@ -51,5 +52,8 @@ struct node_health health_decide(const struct health_facts *facts)
 
     if (facts->redirects_clients)
         health_decide_redirection(facts, &health);
+    CHECK(health.admission[NEED_NOTHING] == ADMIT_SERVE); /* invariant 5 */
+    if (health.is_redirecting)
+        CHECK(!health.is_serving); /* invariant 6 */
     return health;
 }
