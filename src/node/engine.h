@@ -559,6 +559,9 @@ void engine_propose_in_term(struct engine *engine, struct node_request *request,
 /* Proposes a request without the queue, but after any held requests. Its `id`,
  * `entry`, `conf_change` and `only_term` must be set. */
 void engine_propose_now(struct engine *engine, struct node_request *request);
+
+/* ---- respond.c ---- */
+
 /* Return this member's pending request for a normal entry, or for the
  * configuration change with that id. NULL if there is none. */
 struct node_request *engine_waiting(const struct engine *engine,

@@ -79,7 +79,7 @@ void engine_defer(struct engine *engine, const struct raft_message *message)
 
 /* A proposal from a chorad member carries its term. If that term has ended,
  * Raft drops the message. The sender may then propose the request again (see
- * is_lost in propose.c). */
+ * is_lost in lost_requests.c). */
 void engine_release_deferred(struct engine *engine)
 {
     while (engine->deferred.first != NULL && engine->leader != RAFT_NONE) {

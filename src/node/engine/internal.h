@@ -81,6 +81,34 @@ void sync_gate_close(struct sync_gate *gate);
 /* Records the result of the append with that number. WAL writer thread. */
 void sync_gate_report(struct sync_gate *gate, uint64_t append, bool failed);
 
+/* ---- submit.c ---- */
+
+/* The limits of one batch of proposals. A follower forwards a batch as one
+ * message. */
+#define BATCH_MAX 1024
+#define BATCH_BYTES ((size_t)1 << 20)
+
+/* Proposes the requests' entries and sets their `term`. After an error, none is in a log. */
+int engine_submit(struct engine *engine, struct node_request *const *batch,
+                  size_t n);
+
+/* ---- respond.c ---- */
+
+/* Releases the entry of a request that is in no list, and calls its `done`. */
+void engine_finish_request(struct node_request *request, int err);
+
+/* ---- lost_requests.c ---- */
+
+/* Records that an entry of `term` was applied. Requests from earlier terms that
+ * still wait can never commit. They will be proposed again, with the exceptions
+ * that is_lost lists. */
+void engine_lose_before(struct engine *engine, uint64_t term);
+/* Prevents waiting requests from being proposed again, because an installed
+ * snapshot may already contain them. */
+void engine_forget_terms(struct engine *engine);
+/* Proposes the lost requests, as far as Raft accepts them. Proposing must be possible. */
+void engine_propose_lost(struct engine *engine);
+
 /* ---- propose.c ---- */
 
 /* Drains the request queue, and proposes, holds or refuses each request. */
@@ -92,13 +120,6 @@ void engine_set_batching(struct engine *engine);
 bool engine_store_is_full(const struct engine *engine);
 /* Proposes lost and held requests, if proposing is possible now. */
 void engine_release_held(struct engine *engine);
-/* Records that an entry of `term` was applied. Requests from earlier terms that
- * still wait can never commit. They will be proposed again, with the exceptions
- * that is_lost in propose.c lists. */
-void engine_lose_before(struct engine *engine, uint64_t term);
-/* Prevents waiting requests from being proposed again, because an installed
- * snapshot may already contain them. */
-void engine_forget_terms(struct engine *engine);
 void engine_expire_requests(struct engine *engine, uint64_t now_ns);
 /* Fails all waiting and held requests with `err`. */
 void engine_fail_requests(struct engine *engine, int err);

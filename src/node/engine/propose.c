@@ -3,20 +3,13 @@
  *   engine_propose -> queue -> (held) -> proposed, waiting -> applied: done
  *                                ^           |    ^     |
  *                                '-----------'    '-----'
- *                              refused by Raft    lost with its leader */
+ *                              refused by Raft    lost with its leader (lost_requests.c) */
 #include "internal.h"
 
-#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
-#include "chorad/base/log.h"
 #include "chorad/base/rare.h"
 #include "chorad/write_limits.h"
 #include <stdlib.h>
-
-/* The limits of one batch of proposals. A follower forwards a batch as one
- * message. */
-#define BATCH_MAX 1024
-#define BATCH_BYTES ((size_t)1 << 20)
 
 /* Encodes the entry on the caller's thread, to save work on the single loop. */
 static void queue_request(struct engine *engine, struct node_request *request)
@@ -63,20 +56,6 @@ void engine_set_batching(struct engine *engine)
                      engine->conf.voters.count == 1 &&
                      engine->conf.voters_outgoing.count == 0 &&
                      engine->conf.learners.count == 0);
-}
-
-static void drop_entry(struct node_request *request)
-{
-    if (request->entry != NULL)
-        shared_unref(request->entry);
-    request->entry = NULL;
-}
-
-static void respond_to_request(struct node_request *request, int err)
-{
-    drop_entry(request);
-    request->err = err;
-    request->done(request);
 }
 
 /* Returns whether this member has stayed connected since `since_ns` to the
@@ -130,15 +109,6 @@ static void hold_before(struct engine *engine, struct node_request *first,
     engine->proposals.held = first;
 }
 
-int node_client_error(const struct node_client *client, uint64_t now_ns)
-{
-    if (client->deadline_ns != 0 && now_ns >= client->deadline_ns)
-        return ERR_DEADLINE;
-    return client->canceled != NULL && atomic_load(client->canceled)
-               ? ERR_CANCELED
-               : 0;
-}
-
 static int admit_proposal(struct engine *engine, struct node_request *request,
                           uint64_t now_ns)
 {
@@ -174,7 +144,7 @@ static struct node_request *take_proposals(struct engine *engine,
         int err = admit_proposal(engine, request, now_ns);
 
         if (err < 0) {
-            respond_to_request(request, err);
+            engine_finish_request(request, err);
         } else {
             **last = request;
             *last = &request->next;
@@ -188,38 +158,9 @@ static struct node_request *take_proposals(struct engine *engine,
     return request;
 }
 
-static uint64_t raft_term(const struct engine *engine)
-{
-    struct raft_status status;
-
-    raft_status(engine->raft, &status);
-    return status.term;
-}
-
-/* The request keeps a reference to its entry, in case it is proposed again. */
-static struct raft_entry entry_of(const struct node_request *request)
-{
-    return (struct raft_entry){.type = request->conf_change
-                                           ? RAFT_ENTRY_CONF_CHANGE
-                                           : RAFT_ENTRY_NORMAL,
-                               .data = request->entry->data,
-                               .len = request->entry->len,
-                               .owner = shared_ref(request->entry)};
-}
-
-static int give_to_raft(struct engine *engine, struct raft_entry *entries,
-                        size_t n)
-{
-    int err = raft_propose(engine->raft, entries, n);
-
-    for (size_t i = 0; err < 0 && i < n; i++)
-        raft_entry_unref(&entries[i]);
-    return err;
-}
-
 static int propose_batch(struct engine *engine, struct node_request *first)
 {
-    struct raft_entry entries[BATCH_MAX];
+    struct node_request *batch[BATCH_MAX];
     size_t n = 0;
 
     /* Raft would replace a second pending configuration change with an empty
@@ -230,19 +171,17 @@ static int propose_batch(struct engine *engine, struct node_request *first)
             return ERR_AGAIN;
         }
     for (struct node_request *r = first; r != NULL; r = r->next)
-        entries[n++] = entry_of(r);
-    return give_to_raft(engine, entries, n);
+        batch[n++] = r;
+    return engine_submit(engine, batch, n);
 }
 
 static void wait_for(struct engine *engine, struct node_request *request)
 {
     uint64_t now_ns = clock_mono_ns();
     uint64_t timeout_ns = engine_timeout_ns(engine);
-    uint64_t term = raft_term(engine);
 
     while (request != NULL) {
         struct node_request *next = request->next;
-        request->term = term;
         request->proposed_ns = now_ns;
         request->forwarded = engine->role != RAFT_LEADER;
         /* The timeout includes the time for which the request was held. */
@@ -367,7 +306,7 @@ void engine_take_requests(struct engine *engine)
         int refuse = why_refused(engine, request, behind);
 
         if (refuse) {
-            respond_to_request(request, refuse);
+            engine_finish_request(request, refuse);
             continue;
         }
         request->next = NULL;
@@ -388,111 +327,19 @@ void engine_propose_now(struct engine *engine, struct node_request *request)
     request->next = NULL;
     request->queued_ns = clock_mono_ns();
     if (engine_ends(engine))
-        respond_to_request(request, ERR_STOPPED);
+        engine_finish_request(request, ERR_STOPPED);
     else if (engine->proposals.held != NULL || !may_propose(engine))
         hold_behind(engine, request, &request->next);
     else
         propose_list(engine, request);
 }
 
-/* ---- requests lost with a leader ---- */
-
-/* Returns whether the request can safely be proposed again.
- *
- * A request that was proposed in a term can enter the log only through that
- * term's leader, and terms never decrease along a log. So once an entry of a
- * later term is applied and the request is not, it can never commit. The
- * exception is a snapshot installed in between, which may contain it
- * (engine_forget_terms).
- *
- * Two kinds are never proposed again: a request with `only_term` is valid only
- * in that term, and a configuration change was checked against an earlier
- * state. */
-static bool is_lost(const struct engine *engine,
-                    const struct node_request *request)
-{
-    return request->term < engine->proposals.lost_before &&
-           request->only_term == 0 && !request->conf_change;
-}
-
-static struct node_request *propose_lost(struct engine *engine,
-                                         struct node_request *first)
-{
-    struct raft_entry entries[BATCH_MAX];
-    struct node_request *end = first;
-    size_t bytes = 0;
-    size_t n = 0;
-
-    for (; end != NULL && n < BATCH_MAX && bytes < BATCH_BYTES; end = end->next)
-        if (is_lost(engine, end)) {
-            CHECK(end->term < engine->applied_term); /* invariant 4 */
-            MARK_RARE("engine: lost request is proposed again");
-            bytes += end->entry->len;
-            entries[n++] = entry_of(end);
-        }
-    if (n > 0 && give_to_raft(engine, entries, n) < 0)
-        return first;
-    /* The requests keep their timeouts, and so their positions in the list. */
-    for (struct node_request *r = first; r != end; r = r->next)
-        if (is_lost(engine, r))
-            r->term = raft_term(engine);
-    return end;
-}
-
-/* Fails the lost requests whose clients have given up. */
-static void drop_unwanted_lost(struct engine *engine)
-{
-    uint64_t now_ns = clock_mono_ns();
-    struct node_request *next;
-
-    for (struct node_request *r = engine->proposals.waiting.first; r != NULL;
-         r = next) {
-        int err =
-            is_lost(engine, r) ? node_client_error(&r->client, now_ns) : 0;
-
-        next = r->next;
-        if (err == 0)
-            continue;
-        waiting_remove(&engine->proposals.waiting, r);
-        respond_to_request(r, err);
-    }
-}
-
-static void release_lost(struct engine *engine)
-{
-    struct node_request *request;
-
-    if (engine->proposals.lost_before == 0 || !may_propose(engine))
-        return;
-    drop_unwanted_lost(engine);
-    request = engine->proposals.waiting.first;
-    while (request != NULL) {
-        struct node_request *next = propose_lost(engine, request);
-        /* Raft refused the batch; retry later. */
-        if (next == request)
-            return;
-        request = next;
-    }
-    engine->proposals.lost_before = 0;
-}
-
-void engine_lose_before(struct engine *engine, uint64_t term)
-{
-    engine->proposals.lost_before = term;
-}
-
-void engine_forget_terms(struct engine *engine)
-{
-    for (struct node_request *r = engine->proposals.waiting.first; r != NULL;
-         r = r->next)
-        r->term = UINT64_MAX;
-}
-
 void engine_release_held(struct engine *engine)
 {
     struct node_request *first = engine->proposals.held;
 
-    release_lost(engine);
+    if (engine->proposals.lost_before != 0 && may_propose(engine))
+        engine_propose_lost(engine);
     if (first == NULL || !may_propose(engine))
         return;
     /* Empty the list first: propose_list puts back the requests that Raft refuses. */
@@ -501,7 +348,7 @@ void engine_release_held(struct engine *engine)
     propose_list(engine, first);
 }
 
-/* ---- timeouts and completion ---- */
+/* ---- timeouts and shutdown ---- */
 
 /* Stops at the first request that has time left, because the list is in the
  * order of admission. */
@@ -516,7 +363,7 @@ static void expire_held(struct engine *engine, uint64_t now_ns)
         if (engine->proposals.held == NULL)
             engine->proposals.held_tail = &engine->proposals.held;
         metric_inc(engine->metrics.failed);
-        respond_to_request(request, ERR_DEADLINE);
+        engine_finish_request(request, ERR_DEADLINE);
     }
 }
 
@@ -532,7 +379,7 @@ static void expire_queued(struct engine *engine, uint64_t now_ns)
     while (proposals->taken != NULL &&
            proposals->taken->queued_ns + engine_timeout_ns(engine) <= now_ns) {
         metric_inc(engine->metrics.failed);
-        respond_to_request(pop_taken(proposals), ERR_TIMEOUT);
+        engine_finish_request(pop_taken(proposals), ERR_TIMEOUT);
     }
 }
 
@@ -545,7 +392,7 @@ void engine_expire_requests(struct engine *engine, uint64_t now_ns)
         struct node_request *request = engine->proposals.waiting.first;
         waiting_remove(&engine->proposals.waiting, request);
         metric_inc(engine->metrics.failed);
-        respond_to_request(request, timeout_error(engine, request));
+        engine_finish_request(request, timeout_error(engine, request));
     }
     expire_held(engine, now_ns);
     expire_queued(engine, now_ns);
@@ -556,48 +403,12 @@ void engine_fail_requests(struct engine *engine, int err)
     while (engine->proposals.waiting.first != NULL) {
         struct node_request *request = engine->proposals.waiting.first;
         waiting_remove(&engine->proposals.waiting, request);
-        respond_to_request(request, err);
+        engine_finish_request(request, err);
     }
     while (engine->proposals.held != NULL) {
         struct node_request *request = engine->proposals.held;
         engine->proposals.held = request->next;
-        respond_to_request(request, err);
+        engine_finish_request(request, err);
     }
     engine->proposals.held_tail = &engine->proposals.held;
-}
-
-struct node_request *engine_waiting_for(const struct engine *engine,
-                                        uint64_t id)
-{
-    return id != 0 ? waiting_find(&engine->proposals.waiting, id) : NULL;
-}
-
-struct node_request *engine_waiting(const struct engine *engine,
-                                    const struct raft_entry *entry)
-{
-    /* Skip decoding the entry if no request is waiting. */
-    return engine->proposals.waiting.count > 0
-               ? engine_waiting_for(engine, request_id_of(entry))
-               : NULL;
-}
-
-void engine_respond_later(struct engine *engine, struct node_request *request,
-                          struct buf *body)
-{
-    /* Invariant 1 of engine.h: a request may succeed only once the pump has
-     * applied its entry. */
-    CHECK(engine->pumping);
-    waiting_remove(&engine->proposals.waiting, request);
-    drop_entry(request);
-    request->committed_ns = engine->apply_since_ns;
-    request->applied_ns = clock_mono_ns();
-    request->body = *body;
-    *body = (struct buf){0};
-}
-
-void engine_respond(struct engine *engine, struct node_request *request,
-                    int err, struct buf *body)
-{
-    engine_respond_later(engine, request, body);
-    respond_to_request(request, err);
 }
