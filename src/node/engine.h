@@ -155,7 +155,7 @@ struct proposals {
      * there are none. */
     uint64_t lost_before;
     /* Only the end of a sync wakes the loop for new requests. */
-    atomic_bool batching;
+    atomic_bool sync_wakes_loop;
 };
 
 /* intake.c: a leader's pauses between batches of proposals. */

@@ -177,7 +177,7 @@ static void engine_tick(uv_timer_t *timer)
     engine_tick_raft(engine);
     now_ns = clock_mono_ns();
     engine->freshness.last_tick_ns = now_ns;
-    /* While `batching` is set, new requests do not wake the loop. This pass
+    /* While `sync_wakes_loop` is set, new requests do not wake the loop. This pass
      * takes them even during a slow sync. */
     engine_turn(engine);
     check_by_clock(engine, now_ns);

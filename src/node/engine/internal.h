@@ -113,9 +113,9 @@ void engine_propose_lost(struct engine *engine);
 
 /* Drains the request queue, and proposes, holds or refuses each request. */
 void engine_take_requests(struct engine *engine);
-/* Updates `batching`. Call it after an append is submitted or has returned, and
+/* Updates `sync_wakes_loop`. Call it after an append is submitted or has returned, and
  * before the request queue is drained. */
-void engine_set_batching(struct engine *engine);
+void engine_choose_wakeup(struct engine *engine);
 /* Returns whether the store's backlog blocks proposals. */
 bool engine_store_is_full(const struct engine *engine);
 /* Proposes lost and held requests, if proposing is possible now. */

@@ -29,7 +29,7 @@ static void queue_request(struct engine *engine, struct node_request *request)
     request->committed_ns = 0;
     request->applied_ns = 0;
     if (engine_queue_proposal(engine, request) &&
-        !atomic_load(&engine->proposals.batching))
+        !atomic_load(&engine->proposals.sync_wakes_loop))
         wake_up(&engine->wake);
 }
 
@@ -49,9 +49,9 @@ void engine_propose_in_term(struct engine *engine, struct node_request *request,
 /* While the only member syncs its WAL, new requests can only wait, so the end
  * of the sync wakes the loop once for all of them. With other members, requests
  * are taken immediately, so that their replication can start. */
-void engine_set_batching(struct engine *engine)
+void engine_choose_wakeup(struct engine *engine)
 {
-    atomic_store(&engine->proposals.batching,
+    atomic_store(&engine->proposals.sync_wakes_loop,
                  engine->appends.last != NULL &&
                      engine->conf.voters.count == 1 &&
                      engine->conf.voters_outgoing.count == 0 &&

@@ -132,7 +132,7 @@ static void submit_append(struct engine *engine, struct raft_append *asked)
     append->wal.done = append_written;
     append->number = ++engine->appends.submitted;
     engine->appends.last = append;
-    engine_set_batching(engine);
+    engine_choose_wakeup(engine);
     wal_writer_submit(engine->writer, &append->wal);
     if (engine->role != RAFT_LEADER && engine->proposals.waiting.count > 0)
         stamp_requests(engine, asked, clock_mono_ns(), false);
@@ -219,7 +219,7 @@ void engine_take_appended(struct engine *engine)
      * commit-only appends in `appends.idle`. */
     if (engine->failed)
         finish_idle_appends(engine);
-    engine_set_batching(engine);
+    engine_choose_wakeup(engine);
 }
 
 void engine_installed(struct engine *engine, bool failed)
