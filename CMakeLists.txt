@@ -110,7 +110,9 @@ chorad_module(node_flow base DIR flow
 chorad_module(node_health raft DIR health
   HEADERS chorad/node_health.h node/health.h node/health/report.h)
 chorad_module(node_engine node_flow node_health request raft wal base codec PkgConfig::UV
-  DIR engine HEADERS node/engine.h chorad/node_request.h)
+  DIR engine HEADERS node/engine.h chorad/node_request.h
+    node/engine/hooks.h node/engine/leadership.h node/engine/reads.h
+    node/engine/replication.h node/engine/requests.h node/engine/work.h)
 chorad_module(node_domain node_flow domain
   DIR domain HEADERS node/domain.h chorad/node_config.h)
 chorad_module(node_remote node_domain node_engine peer member_status
