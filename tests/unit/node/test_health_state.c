@@ -1,13 +1,12 @@
 /* Checks the health state on every combination of facts, and that the manual prints its
- * table. With the argument "print", it prints the table instead. */
+ * table. */
 #include "chorad/node_health.h"
 
-#include "chorad/base/file.h"
+#include "manual_table.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stdio.h>
-#include <string.h>
+#include <stddef.h>
 
 #include <cmocka.h>
 
@@ -191,30 +190,16 @@ static void print_table(struct buf *out)
 
 static void the_manual_prints_the_table(void **state)
 {
-    struct buf table = {0};
-    struct buf page = {0};
-
     (void)state;
-    print_table(&table);
-    assert_int_equal(file_read(HEALTH_PAGE, 1 << 20, &page, NULL), 0);
-    if (memmem(page.data, page.len, table.data, table.len) == NULL)
-        fail_msg("update %s from `test_health_state print`", HEALTH_PAGE);
-    buf_close(&table);
-    buf_close(&page);
+    assert_manual_has_table(HEALTH_PAGE, print_table);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_combination_keeps_the_rules),
         cmocka_unit_test(the_manual_prints_the_table),
     };
-    struct buf table = {0};
 
-    if (argc < 2 || strcmp(argv[1], "print") != 0)
-        return cmocka_run_group_tests(tests, NULL, NULL);
-    print_table(&table);
-    printf("%.*s", (int)table.len, (const char *)table.data);
-    buf_close(&table);
-    return 0;
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }

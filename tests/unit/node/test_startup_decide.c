@@ -1,8 +1,8 @@
 /* Checks the rules of docs/internals/startup.md on every combination of facts, and that
- * the page prints the table. With the argument "print", it prints the table instead. */
+ * the page prints the table. */
 #include "node/startup/decide.h"
 
-#include "chorad/base/file.h"
+#include "manual_table.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -426,31 +426,17 @@ static void print_table(struct buf *out)
 
 static void the_manual_prints_the_table(void **state)
 {
-    struct buf table = {0};
-    struct buf page = {0};
-
     (void)state;
-    print_table(&table);
-    assert_int_equal(file_read(STARTUP_PAGE, 1 << 20, &page, NULL), 0);
-    if (memmem(page.data, page.len, table.data, table.len) == NULL)
-        fail_msg("update %s from `test_startup_decide print`", STARTUP_PAGE);
-    buf_close(&table);
-    buf_close(&page);
+    assert_manual_has_table(STARTUP_PAGE, print_table);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_combination_keeps_the_rules),
         cmocka_unit_test(every_rule_catches_its_wrong_row),
         cmocka_unit_test(the_manual_prints_the_table),
     };
-    struct buf table = {0};
 
-    if (argc < 2 || strcmp(argv[1], "print") != 0)
-        return cmocka_run_group_tests(tests, NULL, NULL);
-    print_table(&table);
-    printf("%.*s", (int)table.len, (const char *)table.data);
-    buf_close(&table);
-    return 0;
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }
