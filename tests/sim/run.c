@@ -10,6 +10,7 @@
 #include "faults/nemesis.h"
 #include "faults/refound.h"
 #include "faults/rejoin.h"
+#include "faults/shrink.h"
 #include "node/internal.h"
 #include "part.h"
 #include "plants/plant.h"
@@ -431,6 +432,21 @@ static void judge(void)
     SIM_RULE(client_answers() > 0, "nobody was answered");
 }
 
+static void run_last_phase(void)
+{
+    if (plant_part_chance(FOCUS_REFOUND | FOCUS_DISASTER, 500)) {
+        if (plant_part_chance(FOCUS_REFOUND, 400))
+            refound_run();
+        else
+            disaster_run();
+    } else if (!plant_has_focus() && sim_chance(300)) {
+        if (sim_chance(500))
+            shrink_run();
+        else
+            disaster_run_with_joiners();
+    }
+}
+
 static void run_steps(void)
 {
     choose_settings();
@@ -449,13 +465,8 @@ static void run_steps(void)
     run_compare_members();
     judge();
     PARTS_CALL(verify);
-    if (!plant_part_chance(FOCUS_REFOUND | FOCUS_DISASTER, 500) ||
-        !member_all_are_sound())
-        return;
-    if (plant_part_chance(FOCUS_REFOUND, 400))
-        refound_run();
-    else
-        disaster_run();
+    if (member_all_are_sound())
+        run_last_phase();
 }
 
 struct run_result run(uint64_t seed, bool verbose)

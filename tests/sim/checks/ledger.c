@@ -93,6 +93,17 @@ unsigned ledger_acknowledged(void)
     return acknowledged;
 }
 
+void ledger_await_write(void)
+{
+    unsigned before = acknowledged;
+    uint64_t end_ns = sim.now_ns + 20 * SIM_S;
+
+    while (acknowledged == before) {
+        SIM_RULE(sim.now_ns < end_ns, "the cluster serves no write");
+        run_until(sim.now_ns + 100 * SIM_MS);
+    }
+}
+
 bool ledger_has_key(struct bytes key)
 {
     return key.len >= strlen(PREFIX) &&

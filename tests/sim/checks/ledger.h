@@ -9,6 +9,8 @@ void ledger_start(void);
 void ledger_stop(void);
 /* Returns the number of acknowledged writes. */
 unsigned ledger_acknowledged(void);
+/* Handles events until one more write is acknowledged. Fails the run after 20 s. */
+void ledger_await_write(void);
 bool ledger_has_key(struct bytes key);
 
 /* Fails the run if the member lacks an acknowledged write. If it has a new history, it may

@@ -14,11 +14,18 @@
 #include "run.h"
 #include "system/commands.h"
 #include "system/disk.h"
+#include "system/existing.h"
 #include "system/member.h"
 #include "system/net.h"
 #include "volume.h"
 
-enum remedy { REMEDY_RECOVER, REMEDY_FORCE, REMEDY_SNAPSHOT, REMEDY_BACKUP };
+enum remedy {
+    REMEDY_RECOVER,
+    REMEDY_FORCE,
+    REMEDY_SNAPSHOT,
+    REMEDY_BACKUP,
+    REMEDY_JOINERS, /* a snapshot on a minority, which the others join */
+};
 
 struct disaster {
     enum remedy remedy;
@@ -99,7 +106,7 @@ static void isolate_survivor(struct disaster *d)
 {
     unsigned slot = d->survivor->slot;
 
-    if (d->remedy == REMEDY_SNAPSHOT)
+    if (d->remedy == REMEDY_SNAPSHOT || d->remedy == REMEDY_JOINERS)
         d->kept = command_save_snapshot(d->survivor->life);
     for (unsigned i = 0; i < d->size && sim_chance(900); i++) {
         net_cut(slot, i, true);
@@ -307,6 +314,30 @@ static void restore_all(const struct disaster *d, struct restored_point *point)
     }
 }
 
+/* The members start in any order. A joiner that finds no peer exits or waits. */
+static void restore_minority(const struct disaster *d)
+{
+    unsigned restored = (unsigned)sim_between(1, d->size / 2);
+    uint64_t spread_ns = sim_chance(500) ? SIM_S / 5 : 6 * SIM_S;
+
+    member_settings.auto_rejoin = sim_chance(500);
+    /* `chorad cluster start` has no --initial-cluster-state. */
+    member_settings.resizable = false;
+    for (unsigned i = 0; i < d->size; i++) {
+        struct member *m = member_at((d->survivor->slot + i) % d->size);
+
+        volume_empty(m->slot, VOLUME_BOTH);
+        if (i < restored)
+            SIM_RULE(command_restore(m, NULL, true), "%u cannot be restored",
+                     m->slot);
+        else
+            existing_set(m->slot);
+    }
+    for (unsigned i = 0; i < d->size; i++)
+        member_restart_after(member_at(i), sim_below(spread_ns));
+    run_until(sim.now_ns + spread_ns);
+}
+
 /* ---- restore from the continuous backup --------------------------------- */
 
 static struct restored_point backup_point;
@@ -357,18 +388,6 @@ static void rebuild_from_backup(struct disaster *d)
 }
 
 /* ---- afterwards --------------------------------------------------------- */
-
-static void await_write(void)
-{
-    unsigned acknowledged = ledger_acknowledged();
-    uint64_t end_ns = sim.now_ns + 20 * SIM_S;
-
-    while (ledger_acknowledged() == acknowledged) {
-        SIM_RULE(sim.now_ns < end_ns,
-                 "the cluster serves no write after its remedy");
-        pass(100, 100);
-    }
-}
 
 /* The survivor's settings still have the flag, or the old token. */
 static void lose_survivor_too(const struct disaster *d)
@@ -433,15 +452,17 @@ static bool rebuild_from_member(struct disaster *d)
     stop_all(d);
     if (d->remedy == REMEDY_SNAPSHOT)
         restore_all(d, NULL);
+    else if (d->remedy == REMEDY_JOINERS)
+        restore_minority(d);
     else
         rebuild_from_survivor(d);
     return true;
 }
 
-void disaster_run(void)
+static void run_with_remedy(enum remedy remedy)
 {
     struct disaster d = {
-        .remedy = choose_remedy(),
+        .remedy = remedy,
         .size = member_settings.first_members,
         .survivor =
             member_at((unsigned)sim_below(member_settings.first_members)),
@@ -461,13 +482,24 @@ void disaster_run(void)
     else if (!rebuild_from_member(&d))
         return;
     run_await(run_unconverged);
-    await_write();
+    ledger_await_write();
     pass(300, 800);
-    lose_survivor_too(&d);
+    if (member_settings.auto_rejoin)
+        lose_survivor_too(&d);
     ledger_stop();
     pass(1000, 1000);
     run_await(run_unconverged);
     verify(&d);
     if (d.remedy == REMEDY_BACKUP)
         backup_verify_new_history(d.old_history);
+}
+
+void disaster_run(void)
+{
+    run_with_remedy(choose_remedy());
+}
+
+void disaster_run_with_joiners(void)
+{
+    run_with_remedy(REMEDY_JOINERS);
 }

@@ -7,5 +7,8 @@
 
 /* Call it after the verdict, with a sound cluster in the first slots. */
 void disaster_run(void);
+/* The same, but a snapshot is restored on only a minority. The other members start empty,
+ * with --initial-cluster-state=existing. */
+void disaster_run_with_joiners(void);
 
 #endif
