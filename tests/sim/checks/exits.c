@@ -20,7 +20,13 @@ static struct decision {
 
 static bool has_second_founding; /* or a second join under one member id */
 static bool first_histories_differ;
-static bool recovery_has_begun;
+
+/* How far `chorad recover` has changed the survivor's data. */
+static enum {
+    SURVIVOR_UNCHANGED,
+    SURVIVOR_ALONE,       /* its WAL removes the other members */
+    SURVIVOR_NEW_HISTORY, /* it may also have saved a new history id */
+} recovery_stage;
 
 /* ---- what has happened -------------------------------------------------- */
 
@@ -49,8 +55,28 @@ SIM_WRAP(int, startup_force_alone, struct startup *startup,
 {
     int err = __real_startup_force_alone(startup, log, applied, msg);
 
-    recovery_has_begun |= err == 0 && !startup->config->force_new_cluster;
+    if (err == 0 && !startup->config->force_new_cluster &&
+        recovery_stage == SURVIVOR_UNCHANGED)
+        recovery_stage = SURVIVOR_ALONE;
     return err;
+}
+
+SIM_WRAP(int, standing_end_forcing, struct standing *standing, bool by_flag,
+         uint64_t term, struct errmsg *msg)
+{
+    if (!by_flag)
+        recovery_stage = SURVIVOR_NEW_HISTORY;
+    return __real_standing_end_forcing(standing, by_flag, term, msg);
+}
+
+bool exits_recovery_has_history(void)
+{
+    return recovery_stage == SURVIVOR_NEW_HISTORY;
+}
+
+void exits_forget_recovery(void)
+{
+    recovery_stage = SURVIVOR_UNCHANGED;
 }
 
 SIM_WRAP(bool, damage_report, struct damage *damage, bool failed)
@@ -176,7 +202,7 @@ SIM_WRAP(int, boot_refuse_recovery, const struct boot *boot, const char *reason,
 {
     int err = __real_boot_refuse_recovery(boot, reason, msg);
 
-    SIM_RULE(!recovery_has_begun || err != ERR_INVALID ||
+    SIM_RULE(recovery_stage == SURVIVOR_UNCHANGED || err != ERR_INVALID ||
                  mentions(msg->text, "interrupted attempt"),
              "a refusal does not mention the interrupted recovery: %s",
              msg->text);

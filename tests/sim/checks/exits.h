@@ -23,4 +23,9 @@ bool exits_blame_history(const struct member *m);
 /* Returns whether two leaders of this run have chosen different first history ids. */
 bool exits_first_histories_differ(void);
 
+/* Returns whether the survivor's data may have the history id of a recovery. */
+bool exits_recovery_has_history(void);
+/* Call it when that data is discarded. */
+void exits_forget_recovery(void);
+
 #endif

@@ -8,7 +8,6 @@
 #include "chorad/data_dir.h"
 #include "harm.h"
 #include "node/internal.h"
-#include "node/startup/internal.h"
 #include "part.h"
 #include "plants/plant.h"
 #include "run.h"
@@ -208,24 +207,14 @@ static void resolve_refused_plan(struct disaster *d)
             hold_down(member_at(i));
 }
 
-/* Whether the survivor's data may have the history id of a recovery. */
-static bool has_recovery_history;
-
-SIM_WRAP(int, standing_end_forcing, struct standing *standing, bool by_flag,
-         uint64_t term, struct errmsg *msg)
-{
-    has_recovery_history |= !by_flag;
-    return __real_standing_end_forcing(standing, by_flag, term, msg);
-}
-
 /* An interrupted recovery may already have saved its new history id. Without the plan, the
  * survivor then keeps its data and asks the operator to move it away. */
 static void resolve_other_history(const struct disaster *d)
 {
-    if (!d->plan_was_deleted || !has_recovery_history ||
+    if (!d->plan_was_deleted || !exits_recovery_has_history() ||
         !exits_blame_history(d->survivor))
         return;
-    has_recovery_history = false;
+    exits_forget_recovery();
     harm_note_dead_end(d->survivor, DEAD_END_CANCELED_RECOVERY);
     start_emptied(d->survivor);
 }
