@@ -538,8 +538,8 @@ struct raft_read {
  *  1. if `snapshot`: install it; it replaces log and state machine;
  *  2. write the entries: entries[0].index may be at or below the last one
  *     written, which is then overwritten and truncated;
- *  3. write the hard state. This is optional if the append contains only a new
- *     commit index, because the next append repeats it;
+ *  3. write the hard state. Without must_sync, this is optional if the append
+ *     contains only a new commit index, because the next append repeats it;
  *  4. if must_sync or `snapshot`: make it durable;
  * then pass it to raft_append_done(). Appends must complete in order, and several
  * may share one sync. An append that needs no sync (only a new commit index or
@@ -580,7 +580,8 @@ struct raft_update {
     struct raft_append *append;
     /* Entries to apply in order; then call raft_applied() for the last one. They are
      * durable locally once `append` and all earlier appends are. In async mode they
-     * already are, unless max_unsynced_apply_size is set. */
+     * already are, unless max_unsynced_apply_size is set, and so is a commit index
+     * that covers each configuration change among them. */
     const struct raft_entry *committed;
     size_t committed_count;
 };

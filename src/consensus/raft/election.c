@@ -5,16 +5,6 @@
 #include "chorad/base/rare.h"
 #include <string.h>
 
-/* Returns true if a configuration change is committed but not applied. That
- * change might remove this member from the voters. */
-static bool has_unapplied_conf_change(const struct raft *r)
-{
-    for (uint64_t i = r->log.applied + 1; i <= r->log.committed; i++)
-        if (rlog_at(&r->log, i)->type != RAFT_ENTRY_NORMAL)
-            return true;
-    return false;
-}
-
 static enum raft_message_type response_to(enum raft_message_type type)
 {
     return type == RAFT_MSG_VOTE ? RAFT_MSG_VOTE_RESP : RAFT_MSG_PRE_VOTE_RESP;
@@ -88,7 +78,8 @@ void core_hup(struct raft *r, enum campaign campaign)
         WARN(r, "%" PRIx64 " is unpromotable and can not campaign", r->id);
         return;
     }
-    if (has_unapplied_conf_change(r)) {
+    /* An unapplied change might remove this member from the voters. */
+    if (rlog_commits_conf_change(&r->log, r->log.applied)) {
         WARN(r,
              "%" PRIx64 " cannot campaign at term %" PRIu64
              " since there are still pending configuration changes to apply",

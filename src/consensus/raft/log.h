@@ -40,12 +40,15 @@ struct rlog {
     uint64_t offset;
     uint64_t in_progress;
 
-    /* These decide whether entries from `offset` on may be applied. */
+    /* These decide which committed entries have to wait for the disk. */
     uint64_t unstable_size; /* their payload bytes */
     uint64_t max_unstable_size;
     uint64_t
         conf_index; /* of the configuration change that was appended last */
     uint64_t handed_out; /* the highest value that `applying` has had */
+    /* The commit index of the last completed append. The commit index on disk may be
+     * lower, but covers the same configuration changes. */
+    uint64_t done_commit;
 
     /* Received and not yet on disk; the log starts after it. */
     struct raft_snapshot *snapshot;
@@ -151,6 +154,8 @@ void rlog_accept_unstable(struct rlog *log);
 /* Marks the entries up to `id` as durable. Ignored if `id` was replaced meanwhile. */
 void rlog_stable_to(struct rlog *log, struct entry_id id);
 void rlog_stable_snapshot_to(struct rlog *log, uint64_t index);
+/* Returns true if a committed entry above index `after` is a configuration change. */
+bool rlog_commits_conf_change(const struct rlog *log, uint64_t after);
 
 /* ---- applying ------------------------------------------------------------ */
 

@@ -69,20 +69,35 @@ void rlog_stable_snapshot_to(struct rlog *log, uint64_t index)
     log->snapshot_in_progress = false;
 }
 
+bool rlog_commits_conf_change(const struct rlog *log, uint64_t after)
+{
+    uint64_t last =
+        log->conf_index < log->committed ? log->conf_index : log->committed;
+
+    for (uint64_t i = last; i > after && i > log->base; i--)
+        if (rlog_at(log, i)->type != RAFT_ENTRY_NORMAL)
+            return true;
+    return false;
+}
+
 /* Returns the highest index that may be applied. A committed entry is on the
  * disks of a quorum, so it need not wait for the local disk. It does wait while
- * max_unstable_size bytes or a configuration change are unsynced. A crash must
- * not undo an applied configuration change, or the member would restart with
- * the previous voters. */
+ * max_unstable_size bytes, a configuration change or the commit index of such a
+ * change are unsynced. A crash must not undo an applied configuration change, or
+ * the member would restart with the previous voters, who may have left. */
 static uint64_t max_appliable(const struct rlog *log, bool allow_unstable)
 {
-    if (allow_unstable || log->committed < log->offset ||
-        (log->unstable_size < log->max_unstable_size &&
-         log->conf_index < log->offset))
+    uint64_t last =
+        log->conf_index > log->done_commit ? log->done_commit : log->committed;
+
+    if (allow_unstable)
         return log->committed;
+    if (last >= log->offset && (log->unstable_size >= log->max_unstable_size ||
+                                log->conf_index >= log->offset))
+        last = log->offset - 1;
     /* Entries that were already handed out stay appliable, because one that
      * raft_give_back returned may be half applied and must be completed. */
-    return log->handed_out >= log->offset ? log->handed_out : log->offset - 1;
+    return last > log->handed_out ? last : log->handed_out;
 }
 
 bool rlog_has_committed(const struct rlog *log, bool allow_unstable)

@@ -150,6 +150,7 @@ static void load_state(struct raft *r, const struct raft_init *init)
     r->min_campaign_term = init->min_campaign_term;
     r->initial_log_term = rlog_last_id(&r->log).term;
     r->log.committed = known_commit(init);
+    r->log.done_commit = r->log.committed;
     if (init->applied > 0)
         rlog_applied_to(&r->log, init->applied, 0);
 }

@@ -184,9 +184,13 @@ static struct raft_append *take_append(struct raft *r)
     struct raft_hard_state now = hard_state(r);
     struct raft_append *append = new_append(r);
     /* A new commit index alone needs no sync, because it is learned again after
-     * a crash (etcd's MustSync). */
-    append->must_sync = span.count > 0 || now.term != r->prev_hard.term ||
-                        now.vote != r->prev_hard.vote;
+     * a crash (etcd's MustSync). That of a configuration change does, because
+     * the previous voters may never form a quorum again. */
+    append->must_sync =
+        span.count > 0 || now.term != r->prev_hard.term ||
+        now.vote != r->prev_hard.vote ||
+        (r->config.async_storage &&
+         rlog_commits_conf_change(&r->log, r->prev_hard.commit));
     append->has_hard_state = hard_changed;
     append->hard_state = now;
     r->prev_hard = now;
@@ -278,6 +282,8 @@ static void deliver_responses(struct raft *r, struct raft_append *append)
 void raft_append_done(struct raft *r, struct raft_append *append)
 {
     CHECK(r->config.async_storage);
+    if (r->log.done_commit < append->hard_state.commit)
+        r->log.done_commit = append->hard_state.commit;
     deliver_responses(r, append);
     recycle(r, append);
 }

@@ -17,9 +17,9 @@
 #include <stdlib.h>
 
 /* One append that has not returned to Raft yet. An append that only advances
- * the commit index is not written, because the next written one includes that
- * index. It is coalesced with the previous append and completes after it,
- * because its responses may acknowledge that append's entries. */
+ * the commit index over normal entries is not written, because the next written
+ * one includes that index. It is coalesced with the previous append and completes
+ * after it, because its responses may acknowledge that append's entries. */
 struct append {
     struct wal_job wal;
     struct queue_node back; /* in appends.done */

@@ -71,6 +71,9 @@ PLANT(ids_reused, "ids-reused", "requests get the same ids after a restart",
 PLANT(commit_unwritten, "commit-unwritten",
       "the WAL lacks the commit index that precedes an entry",
       "logs a change of the configuration");
+PLANT(change_commit_unsynced, "change-commit-unsynced",
+      "a configuration change is applied before its commit index is synced",
+      "has forgotten the removal");
 PLANT(emptied_counted, "emptied-counted",
       "the votes and acknowledgements of an emptied member count",
       "which has another history", FOCUS_REFOUND);
@@ -129,15 +132,26 @@ SIM_WRAP(void, raft_config_init, struct raft_config *config)
         config->read_option = RAFT_READ_LEASE;
 }
 
+static bool updating;
+
 SIM_WRAP(void, raft_update, struct raft *raft, struct raft_update *update)
 {
+    updating = true;
     __real_raft_update(raft, update);
+    updating = false;
     if (vote_unsynced.on && update->append != NULL &&
         update->append->entry_count == 0 && update->append->snapshot == NULL)
         update->append->must_sync = false;
     if (commit_unwritten.on && update->append != NULL &&
         !update->append->has_hard_state)
         update->append->hard_state = (struct raft_hard_state){0};
+}
+
+/* This sync would also hide commit-unwritten. */
+SIM_WRAP(bool, rlog_commits_conf_change, const struct rlog *log, uint64_t after)
+{
+    return !(updating && (change_commit_unsynced.on || commit_unwritten.on)) &&
+           __real_rlog_commits_conf_change(log, after);
 }
 
 SIM_WRAP(int, raft_propose, struct raft *raft, struct raft_entry *entries,

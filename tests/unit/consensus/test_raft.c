@@ -187,6 +187,44 @@ static void commits_only_what_is_on_disk(void **state)
     assert_int_equal(f->applied, 4);
 }
 
+/* Completes the append of a proposal, and returns the update that commits it. */
+static struct raft_update commit_proposal(struct fixture *f)
+{
+    struct raft_update update;
+
+    raft_update(f->raft, &update);
+    raft_append_done(f->raft, update.append);
+    raft_update(f->raft, &update);
+    return update;
+}
+
+static void syncs_only_the_commit_of_a_conf_change(void **state)
+{
+    struct fixture *f = *state;
+    struct raft_conf_change cc = {.v1 = true,
+                                  .change_count = 1,
+                                  .changes[0] = {RAFT_CONF_UPDATE_NODE, 1}};
+    struct raft_update update;
+
+    bootstrap(f);
+    raft_campaign(f->raft);
+    run(f);
+    assert_int_equal(raft_propose_conf_change(f->raft, &cc), 0);
+    update = commit_proposal(f);
+    assert_true(update.append->must_sync);
+    assert_int_equal(update.committed_count, 0);
+    assert_false(raft_has_update(f->raft));
+    raft_append_done(f->raft, update.append);
+    run(f);
+    assert_int_equal(f->applied, 3);
+
+    propose(f, "a");
+    update = commit_proposal(f);
+    assert_false(update.append->must_sync);
+    assert_int_equal(update.committed_count, 1);
+    raft_append_done(f->raft, update.append);
+}
+
 /* A candidate that crashes before its term is on disk may stand in it again,
  * with a shorter log: nobody may have voted for the longer one. */
 static void asks_for_votes_when_its_own_is_on_disk(void **state)
@@ -448,6 +486,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(elects_itself_by_ticks),
         TEST(commits_only_what_is_on_disk),
+        TEST(syncs_only_the_commit_of_a_conf_change),
         TEST(asks_for_votes_when_its_own_is_on_disk),
         TEST(restarts_from_disk),
         TEST(reads_wait_for_the_term),

@@ -1,0 +1,136 @@
+// Package durability tests that a member keeps what it has acknowledged when it is killed.
+package durability
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"chorad.tests/api/harness"
+)
+
+type member struct {
+	server *harness.Server
+	*clientv3.Client
+	id uint64
+}
+
+// pair is a cluster of two voters, so neither can commit a change again on its own.
+type pair struct {
+	*harness.Cluster
+	t            *testing.T
+	asked, other member
+}
+
+func patient(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience())
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func connect(t *testing.T, s *harness.Server) member {
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.Endpoint}, Logger: zap.NewNop()})
+	harness.Must(t, err)
+	t.Cleanup(func() { _ = client.Close() })
+	status, err := client.Status(patient(t), s.Endpoint)
+	harness.Must(t, err)
+	return member{s, client, status.Header.MemberId}
+}
+
+func startPair(t *testing.T, asksLeader bool) pair {
+	binary := harness.Chorad(t)
+	// The strict check would delay every change by five seconds.
+	c := harness.StartCluster(t, harness.Options{Args: []string{"--strict-reconfig-check=false"}}, binary, binary)
+	p := pair{c, t, connect(t, c.Members[0]), connect(t, c.Members[1])}
+	status, err := p.asked.Status(patient(t), p.asked.server.Endpoint)
+	harness.Must(t, err)
+	if (status.Leader == p.asked.id) != asksLeader {
+		p.asked, p.other = p.other, p.asked
+	}
+	return p
+}
+
+func (p pair) add() []*pb.Member {
+	response, err := p.asked.MemberAddAsLearner(patient(p.t), []string{"http://" + harness.FreeAddress(p.t)})
+	harness.Must(p.t, err)
+	return response.Members
+}
+
+func (p pair) remove() []*pb.Member {
+	response, err := p.asked.MemberRemove(patient(p.t), p.other.id)
+	harness.Must(p.t, err)
+	return response.Members
+}
+
+func (p pair) update() []*pb.Member {
+	urls := []string{p.other.server.PeerURL, "http://" + harness.FreeAddress(p.t)}
+	response, err := p.asked.MemberUpdate(patient(p.t), p.other.id, urls)
+	harness.Must(p.t, err)
+	return response.Members
+}
+
+func (p pair) promote() []*pb.Member {
+	learner := p.Join(harness.Chorad(p.t))
+	added, err := p.asked.MemberAddAsLearner(patient(p.t), []string{learner.PeerURL})
+	harness.Must(p.t, err)
+	harness.Must(p.t, learner.Launch())
+	learner.AwaitLog(p.t, "published local member")
+	var response *clientv3.MemberPromoteResponse
+	harness.Await(p.t, "the promotion", func() bool {
+		response, err = p.asked.MemberPromote(patient(p.t), added.Member.ID)
+		return err == nil
+	})
+	return response.Members
+}
+
+func describe(members []*pb.Member) (lines []string) {
+	for _, m := range members {
+		lines = append(lines, fmt.Sprintf("%x %v learner=%t", m.ID, m.PeerURLs, m.IsLearner))
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+func TestMembershipChangeSurvivesKill(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name       string
+		change     func(pair) []*pb.Member
+		asksLeader bool
+	}{
+		{"add", pair.add, false},
+		{"update", pair.update, false},
+		// A follower would only relay the leader's response.
+		{"promote", pair.promote, true},
+		{"remove the follower", pair.remove, true},
+		{"remove the leader", pair.remove, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			p := startPair(t, c.asksLeader)
+			want := describe(c.change(p))
+			p.asked.server.Kill()
+			p.Kill()
+
+			harness.Must(t, p.asked.server.Launch())
+			var list *clientv3.MemberListResponse
+			var err error
+			harness.Await(t, "the member list", func() bool {
+				list, err = p.asked.MemberList(patient(t), clientv3.WithSerializable())
+				return err == nil
+			})
+			if got := describe(list.Members); !slices.Equal(got, want) {
+				t.Fatalf("the member acknowledged %q, but restarts with %q", want, got)
+			}
+			if len(want) == 1 {
+				_, err = p.asked.Put(patient(t), "key", "value")
+				harness.Must(t, err)
+			}
+		})
+	}
+}
