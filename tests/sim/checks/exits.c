@@ -18,6 +18,9 @@ static struct decision {
     struct startup_facts facts;
 } decisions[SIM_SLOTS];
 
+/* The life in each slot whose WAL was damaged while it was starting or replaying. */
+static const struct life *damaged_readers[SIM_SLOTS];
+
 static bool has_second_founding; /* or a second join under one member id */
 static bool first_histories_differ;
 
@@ -36,6 +39,13 @@ void exits_note_decision(const struct startup_facts *facts,
     decisions[sim.life->slot] = (struct decision){sim.life, row, *facts};
     has_second_founding |= sim.life->harmed && (row->action == ACTION_FOUND ||
                                                 row->action == ACTION_JOIN);
+}
+
+void exits_note_wal_damage(const struct member *m)
+{
+    if (m->life != NULL &&
+        (!m->life->up || m->life->node->engine.replay.active))
+        damaged_readers[m->slot] = m->life;
 }
 
 SIM_WRAP(bool, standing_choose_first_history, struct standing *standing)
@@ -172,6 +182,14 @@ static bool blames_store(const struct life *life, const char *why)
                             mentions(why, "cannot compact its database"));
 }
 
+/* A member reads older entries again after it has found its WAL sound. Damage in between
+ * ends the process, and the next startup takes it to the table. */
+static bool blames_new_wal_damage(const struct life *life, const char *why)
+{
+    return damaged_readers[life->slot] == life &&
+           mentions(why, "the WAL is damaged");
+}
+
 /* If the repair marker cannot be written, startup reports the damage as its reason. */
 static bool cannot_begin_repair(const struct life *life)
 {
@@ -183,6 +201,7 @@ static bool cannot_begin_repair(const struct life *life)
 void exits_check_fatal(const struct life *life, const char *why)
 {
     SIM_RULE(exits_blame_disk(life, why) || blames_store(life, why) ||
+                 blames_new_wal_damage(life, why) ||
                  (has_decided(life, ACTION_EXIT) && table_exit_is_right(life)),
              "%u gives up: %s", life->slot, why);
 }
@@ -191,7 +210,7 @@ void exits_check_startup(const struct life *life, const char *why)
 {
     SIM_RULE(
         exits_blame_disk(life, why) || blames_backup(life, why) ||
-            cannot_begin_repair(life) ||
+            cannot_begin_repair(life) || blames_new_wal_damage(life, why) ||
             (has_decided(life, ACTION_EXIT) && table_exit_is_right(life)) ||
             member_at(life->slot)->removed || rules_have_ended(),
         "%u doesn't start: %s", life->slot, why);

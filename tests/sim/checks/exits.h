@@ -8,6 +8,8 @@
 /* Called with each decision of the startup table, by the life that made it. */
 void exits_note_decision(const struct startup_facts *facts,
                          const struct startup_row *row);
+/* Called when a record of the member's WAL is damaged. */
+void exits_note_wal_damage(const struct member *m);
 
 /* Each fails the run unless the faults so far justify the exit. */
 void exits_check_fatal(const struct life *life, const char *why);

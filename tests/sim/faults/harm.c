@@ -393,6 +393,7 @@ static void flip_wal(struct member *m)
         take_down(m);
     if (!disk_flip_wal(volume_wal_dir(m->slot), &in_last_mark))
         return;
+    exits_note_wal_damage(m);
     harm_mark(m, "a bit of the WAL flips");
     if (in_last_mark)
         note_wal_damage(m, LAST_MARK_FLIPPED);
@@ -402,6 +403,7 @@ static void zero_wal_now(struct member *m)
 {
     if (!disk_zero_wal(volume_wal_dir(m->slot)))
         return;
+    exits_note_wal_damage(m);
     harm_mark(m, "a block of the WAL reads as zeros");
     note_wal_damage(m, BLOCK_ZEROED);
 }
