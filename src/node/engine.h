@@ -50,7 +50,8 @@
  * 7. Only the loop calls these functions, unless they are marked otherwise.
  * 8. A normal entry may be applied before this member has synced it, but reaches
  *    the store's file or a backup only afterwards (engine_await_wal). A
- *    configuration change is applied only after its sync.
+ *    configuration change is applied only after a commit index that covers it
+ *    is synced.
  *
  * This header has the shared state, startup and shutdown. It includes one for each job:
  *

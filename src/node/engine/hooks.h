@@ -34,7 +34,7 @@ struct engine_hooks {
     uint64_t (*active_since)(void *arg, uint64_t id);
     /* Returns whether the member is known to run chorad. */
     bool (*runs_chorad)(void *arg, uint64_t id);
-    /* Returns whether the member was removed, or is leaving (members.h). */
+    /* Returns whether the member was removed, or is leaving (remote.h). */
     bool (*is_removed)(void *arg, uint64_t id);
     /* Returns the store's backlog, for chorad/write_limits.h. */
     uint64_t (*unflushed_bytes)(void *arg);

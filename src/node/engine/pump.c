@@ -330,8 +330,7 @@ static uint64_t apply_committed(struct engine *engine,
 static bool is_alone(struct engine *engine, const struct raft_status *status)
 {
     const struct raft_conf_state *conf = &engine->conf;
-    bool alone = status->role == RAFT_LEADER && conf->voters.count == 1 &&
-                 conf->voters.ids[0] == engine->config.member_id &&
+    bool alone = status->role == RAFT_LEADER && engine_is_sole_voter(engine) &&
                  conf->voters_outgoing.count == 0 && conf->learners.count == 0;
 
     if (!alone || engine->applied >= status->commit)
