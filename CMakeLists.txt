@@ -126,7 +126,8 @@ chorad_module(node_leases node_members codec DIR leases
   HEADERS node/leases.h node/leases/horizon.h)
 chorad_module(node_tokens node_remote data_dir DIR tokens HEADERS node/tokens.h)
 chorad_module(node_snapshot node_members import DIR snapshot HEADERS node/snapshot.h)
-chorad_module(node_maintenance node_members quota_fit json
+chorad_module(node_quota node_remote quota_fit data_dir DIR quota HEADERS node/quota.h)
+chorad_module(node_maintenance node_members node_quota json
   DIR maintenance HEADERS node/maintenance.h)
 chorad_module(node_repair node_snapshot DIR repair HEADERS node/repair.h chorad/repair.h)
 chorad_module(node_backup node_members backup_io filter snapshot

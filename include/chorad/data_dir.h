@@ -39,6 +39,7 @@
 #include "chorad/base/err.h"
 
 #include <limits.h>
+#include <stdint.h>
 
 /* Names that occur in more than one directory. */
 #define DATA_NAME_STORE "kv"
@@ -95,6 +96,9 @@ struct data_path data_path(const char *dir, const char *name);
 
 /* The WAL's directory: `wal_dir`, or DATA_WAL if that is NULL or empty. */
 struct data_path data_wal_path(const char *data_dir, const char *wal_dir);
+
+/* Returns the number that a restore has left in the file, or 0. */
+uint64_t data_read_number(const char *path);
 
 /* Syncs the store's file and the directories. A process that is killed before a sync
  * leaves changes that a power failure can still undo, so the next one calls this before it

@@ -242,13 +242,12 @@ bool node_is_failing_over(const struct node *node)
 
 bool node_within_quota(const struct node *node, uint64_t cost)
 {
-    return domain_has_room(&node->domain, cost) ||
-           cost < atomic_load(&node->maintenance.quorum_room_bytes);
+    return quota_admits_write(&node->quota, cost);
 }
 
 void node_ask_room(struct node *node, struct node_room_request *request)
 {
-    maintenance_ask_room(&node->maintenance, request);
+    quota_ask_room(&node->quota, request);
 }
 
 struct mvcc *node_mvcc(struct node *node)

@@ -21,7 +21,4 @@ uint64_t domain_unflushed_bytes(const struct domain *domain);
 /* Returns whether the member is still joining: it has not published its name yet. */
 bool domain_is_joining(const struct domain *domain);
 
-/* Returns whether `cost` more bytes fit within the quota. Any thread. */
-bool domain_has_room(const struct domain *domain, uint64_t cost);
-
 #endif

@@ -74,7 +74,7 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
         .compacted = c != NULL ? on_compacted : NULL,
         .arg = c,
         .slice = engine->stopping ? 0 : APPLY_SLICE_KEYS,
-        .quorum_room_bytes = atomic_load(&node->maintenance.quorum_room_bytes)};
+        .quorum_room_bytes = quota_quorum_room_bytes(&node->quota)};
     struct apply_result result = {0};
     int err;
 
@@ -99,7 +99,7 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
     if (!result.deferred)
         free(c);
     if (result.over_quota)
-        maintenance_note_over_quota(&node->maintenance, result.cost);
+        quota_note_exceeded(&node->quota, result.cost);
     if (result.membership)
         members_apply_attributes(&node->members, entry->index);
     if (rest != NULL)
@@ -287,34 +287,15 @@ static void on_backlog_flushed(void *arg, int err)
     engine_flushed(arg);
 }
 
-static int64_t end_empty_job(void *arg, struct store_txn *txn)
-{
-    (void)arg;
-    (void)txn;
-    return -1;
-}
-
-/* The store grows if a replay applies writes faster than its compactions free
- * space. Near the quota, the replay therefore waits for an empty job, which
- * follows the flush and all queued compactions. Otherwise it does not wait for
- * compactions, which can take long and would delay the startup. */
 static bool hook_flush(void *arg)
 {
     struct node *node = arg;
-    const struct domain *domain = &node->domain;
-    bool awaits_compactions =
-        node->engine.replay.active &&
-        mvcc_pruned(domain->mvcc) < mvcc_compacted(domain->mvcc) &&
-        !domain_has_room(domain, 4 * REPLAY_BACKLOG_BYTES);
 
-    if (awaits_compactions) {
-        store_unthrottle_check(domain->store);
-        store_job(domain->store, end_empty_job, on_backlog_flushed,
-                  &node->engine);
-    } else {
-        store_flush(domain->store, on_backlog_flushed, &node->engine);
-    }
-    return awaits_compactions;
+    if (quota_await_compactions(&node->quota, on_backlog_flushed,
+                                &node->engine))
+        return true;
+    store_flush(node->domain.store, on_backlog_flushed, &node->engine);
+    return false;
 }
 
 static void hook_authorize(void *arg, struct node_request *request)

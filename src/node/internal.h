@@ -13,6 +13,7 @@
  *   leases       renews, queries and expires leases
  *   tokens       shares simple tokens with the other members, and saves them
  *   snapshot     releases the WAL, and sends and installs snapshots
+ *   quota        decides whether data fits the quota, and raises NOSPACE
  *   maintenance  publishes the member, raises alarms, compacts, compares hashes
  *   repair       finds damage in the store, and repairs it from another member
  *   backup       uploads bases and log segments
@@ -31,6 +32,7 @@
 #include "node/maintenance.h"
 #include "node/members.h"
 #include "node/peer_api.h"
+#include "node/quota.h"
 #include "node/rejoin.h"
 #include "node/repair.h"
 #include "node/snapshot.h"
@@ -50,6 +52,7 @@ struct node {
     struct token_pulls token_pulls;
     struct token_file token_file;
     struct snapshotter snapshotter;
+    struct quota quota;
     struct maintenance maintenance;
     struct damage damage;
     struct scrub scrub;

@@ -4,17 +4,18 @@
 #define CHORAD_NODE_MAINTENANCE_H
 
 #include "node/members.h"
+#include "node/quota.h"
 
 struct auto_defrag;
 struct compactor;
 struct corrupt_check;
-struct quota_check;
 
 struct maintenance {
     const struct node_config *config;
     struct engine *engine;
     struct domain *domain;
     struct members *members;
+    struct quota *quota;
 
     atomic_bool published;     /* the member is ready for clients */
     bool publish_due;          /* retry the publication at the next tick */
@@ -22,12 +23,6 @@ struct maintenance {
     struct compactor *compactor;
     struct auto_defrag *auto_defrag; /* allocated at its first check */
     uint64_t last_tokens_ns;
-
-    struct quota_check
-        *quota_check; /* allocated when the store first is full */
-    /* The free space of a quorum at the latest check, or 0. Any thread may read it. */
-    _Atomic uint64_t quorum_room_bytes;
-    uint64_t beside_etcd_warn_ns;
 
     struct corrupt_check *corrupt_check; /* in progress, or NULL */
     struct corrupt_check *compact_check;
@@ -58,18 +53,10 @@ void maintenance_auto_defrag(struct maintenance *maintenance, uint64_t now_ns);
  * applied. Then calls the config's `ready`. */
 void maintenance_publish(struct maintenance *maintenance);
 
-/* ---- quota.c ---- */
-
-/* Reports an applied write that did not fit into this member's store. */
-void maintenance_note_over_quota(struct maintenance *maintenance,
-                                 uint64_t cost);
-void maintenance_ask_room(struct maintenance *maintenance,
-                          struct node_room_request *request);
-
 /* ---- raise_alarm.c ---- */
 
 /* Proposes an alarm for this member, unless one is active or already proposed. `type`
- * must be ALARM_CORRUPT, because only quota.c raises NOSPACE. Any thread. */
+ * must be ALARM_CORRUPT, because only quota/nospace.c raises NOSPACE. Any thread. */
 void maintenance_raise_alarm(struct maintenance *maintenance,
                              enum alarm_type type);
 

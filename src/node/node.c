@@ -26,10 +26,13 @@ static void tie_parts(struct node *node)
                                              .engine = engine,
                                              .domain = domain,
                                              .members = members};
+    node->quota = (struct quota){
+        .engine = engine, .domain = domain, .remote = &members->remote};
     node->maintenance = (struct maintenance){.config = config,
                                              .engine = engine,
                                              .domain = domain,
-                                             .members = members};
+                                             .members = members,
+                                             .quota = &node->quota};
     node->damage = (struct damage){.config = config,
                                    .engine = engine,
                                    .domain = domain,
@@ -115,6 +118,7 @@ static void close_parts(struct node *node)
 static void free_node(struct node *node)
 {
     maintenance_close(&node->maintenance);
+    quota_close(&node->quota);
     token_pulls_close(&node->token_pulls);
     token_file_close(&node->token_file);
     standing_free(node->standing);

@@ -1,5 +1,5 @@
 /* Derives the domain's settings from the member's settings, and measures the
- * store for the write limits and the quota. */
+ * store for the write limits. */
 #include "node/domain.h"
 
 #include "chorad/base/defaults.h"
@@ -92,12 +92,6 @@ uint64_t domain_unflushed_bytes(const struct domain *domain)
             : 0;
 
     return pending > extra ? pending - extra : 0;
-}
-
-bool domain_has_room(const struct domain *domain, uint64_t cost)
-{
-    return cost == 0 || domain->quota_bytes == 0 ||
-           store_size(domain->store).total + cost < domain->quota_bytes;
 }
 
 bool domain_is_joining(const struct domain *domain)

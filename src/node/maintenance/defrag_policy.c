@@ -1,6 +1,7 @@
 /* Decides when --auto-defrag defragments a store. */
 #include "defrag_policy.h"
 
+#include "chorad/base/quota_full.h"
 #include "chorad/base/units.h"
 
 /* The pause after a defragmentation. Without it, a workload that refills the
@@ -9,7 +10,7 @@
 
 bool defrag_has_room(uint64_t size_bytes, uint64_t quota_bytes)
 {
-    return quota_bytes == 0 || size_bytes <= quota_bytes - quota_bytes / 10;
+    return quota_bytes == 0 || size_bytes <= quota_full_bytes(quota_bytes);
 }
 
 bool defrag_policy_wants(struct defrag_policy *policy, struct store_size size,

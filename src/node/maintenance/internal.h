@@ -8,21 +8,6 @@
 
 void maintenance_auto_compact(struct maintenance *maintenance, uint64_t now_ns);
 
-/* ---- quota.c ---- */
-
-void maintenance_check_quota(struct maintenance *maintenance, uint64_t now_ns);
-
-/* ---- quota_join.c ---- */
-
-/* Returns whether a voter ran etcd when this member last had contact with it. */
-bool maintenance_is_beside_etcd(const struct maintenance *maintenance);
-/* Warns once a minute if the quota would be too small without etcd voters. */
-void maintenance_warn_beside_etcd(struct maintenance *maintenance,
-                                  uint64_t now_ns);
-/* Call it when the member has caught up. Stops the member and returns false if it is
- * joining, the cluster's data does not fit its quota, and the quorum does not need it. */
-bool maintenance_admit_joiner(struct maintenance *maintenance);
-
 /* ---- compactor.c: pure ---- */
 
 struct compactor *compactor_new(enum node_compact_mode mode, int64_t retention,

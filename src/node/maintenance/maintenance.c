@@ -24,7 +24,6 @@ void maintenance_close(struct maintenance *maintenance)
 {
     compactor_free(maintenance->compactor);
     free(maintenance->auto_defrag);
-    free(maintenance->quota_check);
 }
 
 /* Removes the simple tokens that have been unused for longer than their TTL. */
@@ -44,8 +43,8 @@ void maintenance_check(struct maintenance *maintenance, uint64_t now_ns)
     expire_tokens(maintenance, now_ns);
     maintenance_check_corruption(maintenance, now_ns);
     maintenance_disarm_removed(maintenance);
-    maintenance_check_quota(maintenance, now_ns);
-    maintenance_warn_beside_etcd(maintenance, now_ns);
+    quota_tick(maintenance->quota, atomic_load(&maintenance->published),
+               now_ns);
     maintenance_auto_compact(maintenance, now_ns);
     maintenance_auto_defrag(maintenance, now_ns);
 }

@@ -69,7 +69,7 @@ static void after_publish_barrier(struct node_barrier *barrier)
 
     if (barrier->err < 0)
         finish_publication(p, barrier->err);
-    else if (!maintenance_admit_joiner(p->maintenance))
+    else if (!quota_admit_joiner(p->maintenance->quota))
         finish_publication(p, ERR_STOPPED);
     else
         propose_attributes(p);

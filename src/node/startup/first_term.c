@@ -32,7 +32,7 @@ static bool is_unused_restore(const struct wal_contents *log)
 static uint64_t known_term(const struct boot *boot)
 {
     uint64_t own = boot->log.hard_state.term;
-    uint64_t source = boot_read_restore_note(
+    uint64_t source = data_read_number(
         data_path(boot->startup->config->data_dir, DATA_SOURCE_TERM).text);
 
     /* No member could join a cluster with a higher term. */

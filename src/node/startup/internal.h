@@ -112,14 +112,6 @@ int boot_check_snap_dir(const struct boot *boot, struct errmsg *msg);
 /* Creates member/snap with its README. Only logs a failure. */
 void boot_mark_snap_dir(const struct boot *boot);
 
-/* ---- restored_size.c ---- */
-
-/* Returns the number that a restore has left in the file, or 0. */
-uint64_t boot_read_restore_note(const char *path);
-/* ERR_NO_SPACE if this is the first startup after a restore, and the store does not fit
- * the quota. */
-int boot_check_restored_size(const struct boot *boot, struct errmsg *msg);
-
 /* ---- first_term.c ---- */
 
 /* Returns the lowest term for the first election after a restore, a recovery or

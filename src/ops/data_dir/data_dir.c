@@ -1,10 +1,13 @@
-/* Builds the paths in a data directory, and syncs its LMDB file and its
- * directories. */
+/* Builds the paths in a data directory, reads the numbers that a restore leaves there,
+ * and syncs its LMDB file and its directories. */
 #include "chorad/data_dir.h"
 
 #include "chorad/base/file.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+
+#define NUMBER_BYTES_MAX 32
 
 struct data_path data_path(const char *dir, const char *name)
 {
@@ -22,6 +25,19 @@ struct data_path data_wal_path(const char *data_dir, const char *wal_dir)
         return data_path(data_dir, DATA_WAL);
     (void)snprintf(path.text, sizeof(path.text), "%s", wal_dir);
     return path;
+}
+
+uint64_t data_read_number(const char *path)
+{
+    struct buf text = {0};
+    uint64_t number = 0;
+
+    if (file_read(path, NUMBER_BYTES_MAX, &text, NULL) == 0) {
+        buf_append(&text, "", 1);
+        number = strtoull((const char *)text.data, NULL, 10);
+    }
+    buf_close(&text);
+    return number;
 }
 
 int data_dir_sync(const char *data_dir, struct errmsg *msg)

@@ -4,6 +4,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/queue.h"
+#include "chorad/base/quota_full.h"
 #include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 
@@ -84,7 +85,7 @@ struct pin_wait pin_begin_wait(const struct mvcc *mvcc, int64_t rev,
                                bool is_urgent)
 {
     uint64_t size = store_size(mvcc->store).in_use;
-    uint64_t usable = mvcc->config.quota_bytes - mvcc->config.quota_bytes / 10;
+    uint64_t usable = quota_full_bytes(mvcc->config.quota_bytes);
     uint64_t growth = usable > size ? (usable - size) / 2 : 0;
 
     if (usable == 0 || growth > GROWTH_MAX)

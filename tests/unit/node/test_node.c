@@ -164,7 +164,7 @@ static void a_full_store_raises_its_alarm_once(void **state)
     assert_int_equal(nodes_put(n, "key", "value"), ERR_NO_SPACE);
     /* Nothing is proposed for it. */
     last = raft_last_index(n->node->engine.raft);
-    maintenance_note_over_quota(&n->node->maintenance, 100);
+    quota_note_exceeded(&n->node->quota, 100);
     assert_int_equal(nodes_put(n, "key", "value"), ERR_NO_SPACE);
     assert_int_equal(raft_last_index(n->node->engine.raft), last + 1);
 }

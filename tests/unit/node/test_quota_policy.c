@@ -1,5 +1,5 @@
 /* Checks when a member whose own store is full raises NOSPACE. */
-#include "node/maintenance/quota_policy.h"
+#include "node/quota/nospace_policy.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -6,12 +6,14 @@
  *                                                              or propose the alarm */
 #include "internal.h"
 
-#include "quota_policy.h"
+#include "nospace_policy.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/log_rate.h"
 #include "chorad/base/units.h"
+#include "chorad/member_status.h"
 #include "raft_internal.pb-c.h"
 
 #define SIZE_POLL_TIMEOUT_MS 2000
@@ -27,7 +29,7 @@ struct quota_round {
 };
 
 struct quota_check {
-    struct maintenance *maintenance;
+    struct quota *quota;
     struct quota_round current; /* being polled, or its alarm is proposed */
     struct quota_round next;
     uint64_t due_ns;
@@ -45,6 +47,7 @@ static void end_quota_round(struct quota_check *q, int err)
 {
     struct node_room_request *request = q->current.waiting;
 
+    CHECK(q->current.cost > 0); /* invariant 1 */
     q->current = (struct quota_round){0};
     while (request != NULL) {
         struct node_room_request *next = request->next;
@@ -68,7 +71,7 @@ static void on_nospace_raised(struct node_request *request)
 
 static void raise_nospace(struct quota_check *q)
 {
-    const struct domain *domain = q->maintenance->domain;
+    const struct domain *domain = q->quota->domain;
     Etcdserverpb__AlarmRequest req = ETCDSERVERPB__ALARM_REQUEST__INIT;
 
     log_warn("raising an alarm", LOG_STR("alarm", "NOSPACE"),
@@ -83,17 +86,17 @@ static void raise_nospace(struct quota_check *q)
     req.memberid = domain->member_id;
     req.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
     q->alarm = (struct internal_request){0};
-    engine_propose_awaited(q->maintenance->engine, &q->alarm, REQUEST_ALARM,
+    engine_propose_awaited(q->quota->engine, &q->alarm, REQUEST_ALARM,
                            &req.base, on_nospace_raised);
 }
 
 static void continue_over_quota(struct quota_check *q)
 {
-    const struct domain *domain = q->maintenance->domain;
+    const struct domain *domain = q->quota->domain;
     uint64_t now_ns = clock_mono_ns();
 
     q->due_ns = now_ns + VERDICT_NS;
-    /* While a voter runs etcd, maintenance_warn_beside_etcd logs the warning
+    /* While a voter runs etcd, quota_warn_beside_etcd logs the warning
      * instead. */
     if (!q->facts.beside_etcd &&
         log_rate_is_due(&q->warn_ns, now_ns, WARN_EVERY_NS))
@@ -116,33 +119,35 @@ static void refuse_without_verdict(struct quota_check *q)
     end_quota_round(q, ERR_TIMEOUT);
 }
 
-static bool refuses_writes(const struct maintenance *maintenance)
+static bool refuses_writes(const struct quota *quota)
 {
-    return engine_ends(maintenance->engine) ||
-           alarms_active(maintenance->domain->alarms, ALARM_NOSPACE);
+    return engine_ends(quota->engine) ||
+           alarms_active(quota->domain->alarms, ALARM_NOSPACE);
 }
 
 static void on_size_poll_ended(struct ask_all *ask)
 {
     struct quota_check *q = container_of(ask, struct quota_check, poll);
-    struct maintenance *maintenance = q->maintenance;
-    const struct domain *domain = maintenance->domain;
+    struct quota *quota = q->quota;
+    const struct domain *domain = quota->domain;
     struct quota_verdict verdict;
 
     q->facts.sizes = (const void *)q->sizes.data;
     q->facts.n_sizes = q->sizes.len / sizeof(uint64_t);
     q->facts.is_stuck =
-        mvcc_compaction_failed(domain->mvcc) && !domain_has_room(domain, 1);
-    q->facts.beside_etcd |= maintenance_is_beside_etcd(maintenance);
+        mvcc_compaction_failed(domain->mvcc) && !quota_has_room(domain, 1);
+    q->facts.beside_etcd |= quota_is_beside_etcd(quota);
     verdict = quota_decide(&q->facts);
+    if (verdict.action != QUOTA_CONTINUE)
+        CHECK(verdict.room_bytes == 0); /* invariant 3 */
     buf_close(&q->sizes);
-    atomic_store(&maintenance->quorum_room_bytes, verdict.room_bytes);
-    if (verdict.action == QUOTA_EXIT && !engine_ends(maintenance->engine))
-        engine_fail(maintenance->engine, "checking the quota",
+    atomic_store(&quota->quorum_room_bytes, verdict.room_bytes);
+    if (verdict.action == QUOTA_EXIT && !engine_ends(quota->engine))
+        engine_fail(quota->engine, "checking the quota",
                     "this member cannot compact its database, which has "
                     "reached the quota; the other members continue. Run "
                     "`chorad check`, and repair or replace this member");
-    if (refuses_writes(maintenance))
+    if (refuses_writes(quota))
         end_quota_round(q, ERR_NO_SPACE);
     else if (verdict.action == QUOTA_ALARM)
         raise_nospace(q);
@@ -158,20 +163,20 @@ static void on_size_poll_ended(struct ask_all *ask)
  * etcd does not serve that path, and has the same data as this member, so this
  * member's size is used. If the voter runs chorad, a proxy may have refused the
  * request, and the size is unknown. */
-static uint64_t assumed_size(const struct maintenance *maintenance, uint64_t id)
+static uint64_t assumed_size(const struct quota *quota, uint64_t id)
 {
-    const struct peers *peers = maintenance->members->remote.peers;
+    const struct peers *peers = quota->remote->peers;
 
     return peers == NULL || peers_runs_chorad(peers, id)
                ? QUOTA_SIZE_UNKNOWN
-               : store_size(maintenance->domain->store).total;
+               : store_size(quota->domain->store).total;
 }
 
 static void on_size_status(struct ask_all *ask, uint64_t id, int err,
                            unsigned code, struct bytes body)
 {
     struct quota_check *q = container_of(ask, struct quota_check, poll);
-    const uint64_t assumed = assumed_size(q->maintenance, id);
+    const uint64_t assumed = assumed_size(q->quota, id);
     struct member_status status = {0};
 
     if (err == 0 && code >= 400 && code < 500) {
@@ -188,15 +193,17 @@ static void on_size_status(struct ask_all *ask, uint64_t id, int err,
 
 static void poll_sizes(struct quota_check *q)
 {
-    struct maintenance *maintenance = q->maintenance;
-    const struct raft_ids *voters = &maintenance->engine->conf.voters;
+    struct quota *quota = q->quota;
+    const struct raft_ids *voters = &quota->engine->conf.voters;
 
+    CHECK(q->sizes.len == 0);              /* invariant 1 */
+    CHECK(quota->domain->quota_bytes > 0); /* invariant 2 */
     q->facts = (struct quota_facts){
-        .quota_bytes = maintenance->domain->quota_bytes,
+        .quota_bytes = quota->domain->quota_bytes,
         .cost = q->current.cost,
         .voters = voters->count,
-        .is_voter = raft_ids_has(voters, maintenance->domain->member_id),
-        .earlier_room_bytes = atomic_load(&maintenance->quorum_room_bytes)};
+        .is_voter = raft_ids_has(voters, quota->domain->member_id),
+        .earlier_room_bytes = atomic_load(&quota->quorum_room_bytes)};
     q->poll = (struct ask_all){.ids = voters,
                                .method = "GET",
                                .path = MEMBER_STATUS_PATH,
@@ -204,7 +211,7 @@ static void poll_sizes(struct quota_check *q)
                                .timeout_ms = SIZE_POLL_TIMEOUT_MS,
                                .responded = on_size_status,
                                .ended = on_size_poll_ended};
-    remote_ask_all(&maintenance->members->remote, &q->poll);
+    remote_ask_all(quota->remote, &q->poll);
 }
 
 static void start_quota_round(struct quota_check *q, uint64_t now_ns)
@@ -212,25 +219,28 @@ static void start_quota_round(struct quota_check *q, uint64_t now_ns)
     if (q->current.cost > 0 || q->next.cost == 0 ||
         (q->next.waiting == NULL && now_ns < q->due_ns))
         return;
+    CHECK(q->current.waiting == NULL); /* invariant 1 */
     q->current = q->next;
     q->next = (struct quota_round){0};
-    if (domain_has_room(q->maintenance->domain, q->current.cost))
+    if (quota_has_room(q->quota->domain, q->current.cost))
         end_quota_round(q, 0);
-    else if (refuses_writes(q->maintenance))
+    else if (refuses_writes(q->quota))
         end_quota_round(q, ERR_NO_SPACE);
     else
         poll_sizes(q);
 }
 
 /* `request` is NULL for a write that is already applied. */
-static void join_quota_round(struct maintenance *maintenance, uint64_t cost,
+static void join_quota_round(struct quota *quota, uint64_t cost,
                              struct node_room_request *request)
 {
-    struct quota_check *q = maintenance->quota_check;
+    struct quota_check *q = quota->check;
 
+    CHECK(
+        pthread_equal(pthread_self(), quota->engine->thread)); /* invariant 4 */
     if (q == NULL) {
-        q = maintenance->quota_check = mem_zalloc(sizeof(*q));
-        q->maintenance = maintenance;
+        q = quota->check = mem_zalloc(sizeof(*q));
+        q->quota = quota;
     }
     if (cost > q->next.cost)
         q->next.cost = cost;
@@ -238,27 +248,26 @@ static void join_quota_round(struct maintenance *maintenance, uint64_t cost,
         request->next = q->next.waiting;
         q->next.waiting = request;
     }
-    if (cost >= atomic_load(&maintenance->quorum_room_bytes))
+    if (cost >= atomic_load(&quota->quorum_room_bytes))
         q->due_ns = 0;
     start_quota_round(q, clock_mono_ns());
 }
 
-void maintenance_note_over_quota(struct maintenance *maintenance, uint64_t cost)
+void quota_note_exceeded(struct quota *quota, uint64_t cost)
 {
     /* A joining member raises no alarm here. It checks its quota once it has
-     * caught up (quota_join.c). */
-    if (!domain_is_joining(maintenance->domain))
-        join_quota_round(maintenance, cost, NULL);
+     * caught up (join_fit.c). */
+    if (!domain_is_joining(quota->domain))
+        join_quota_round(quota, cost, NULL);
 }
 
-void maintenance_ask_room(struct maintenance *maintenance,
-                          struct node_room_request *request)
+void quota_ask_room(struct quota *quota, struct node_room_request *request)
 {
-    join_quota_round(maintenance, request->cost, request);
+    join_quota_round(quota, request->cost, request);
 }
 
-void maintenance_check_quota(struct maintenance *maintenance, uint64_t now_ns)
+void quota_start_due_round(struct quota *quota, uint64_t now_ns)
 {
-    if (maintenance->quota_check != NULL)
-        start_quota_round(maintenance->quota_check, now_ns);
+    if (quota->check != NULL)
+        start_quota_round(quota->check, now_ns);
 }

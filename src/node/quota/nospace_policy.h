@@ -1,6 +1,6 @@
 /* Decides what a member does when a write does not fit into its own store. Pure. */
-#ifndef CHORAD_NODE_QUOTA_POLICY_H
-#define CHORAD_NODE_QUOTA_POLICY_H
+#ifndef CHORAD_NODE_NOSPACE_POLICY_H
+#define CHORAD_NODE_NOSPACE_POLICY_H
 
 #include <stdbool.h>
 #include <stddef.h>

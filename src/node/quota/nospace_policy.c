@@ -1,5 +1,7 @@
 /* Decides whether the cluster is full, or only this member. */
-#include "quota_policy.h"
+#include "nospace_policy.h"
+
+#include "chorad/base/quota_full.h"
 
 /* Returns the largest size that `count` of the responding voters have reached. */
 static uint64_t size_reached_by(const struct quota_facts *facts, size_t count)
@@ -19,15 +21,14 @@ static uint64_t size_reached_by(const struct quota_facts *facts, size_t count)
 
 /* Returns the free space of another voter whose database has `size` bytes. It
  * is measured against this member's quota, so the smallest quota limits the
- * cluster, as in etcd. A voter counts as full from 90 % on, because the sizes
- * of healthy members differ a little.
+ * cluster, as in etcd.
  *
  * While a voter runs etcd, all sizes count as half. etcd enforces its own
  * quota, and the same data can take more space in chorad. Halving keeps a
  * migration from stopping writes, and still bounds the stores. */
 static uint64_t room_of(const struct quota_facts *facts, uint64_t size)
 {
-    uint64_t usable = facts->quota_bytes - facts->quota_bytes / 10;
+    uint64_t usable = quota_full_bytes(facts->quota_bytes);
 
     if (facts->beside_etcd)
         size /= 2;

@@ -1,0 +1,39 @@
+/* Checks that the cluster's data fits the quota of a joining member. A member counts
+ * as joining until it has published its name, which follows the check. Every startup
+ * therefore repeats the check until it passes. */
+#include "internal.h"
+
+#include "chorad/quota_fit.h"
+
+static bool quorum_needs_self(const struct quota *quota)
+{
+    const struct peers *peers = quota->remote->peers;
+    const struct raft_ids *voters = &quota->engine->conf.voters;
+    uint64_t self = quota->domain->member_id;
+    size_t others = 0;
+
+    for (size_t i = 0; i < voters->count; i++)
+        others += voters->ids[i] != self &&
+                  peers_active_since(peers, voters->ids[i]) != 0;
+    return raft_ids_has(voters, self) && others <= voters->count / 2;
+}
+
+bool quota_admit_joiner(struct quota *quota)
+{
+    const struct domain *domain = quota->domain;
+    struct errmsg msg = {""};
+    struct quota_fit fit = {.quota_bytes = domain->quota_bytes};
+
+    if (!domain_is_joining(domain) || quota->remote->peers == NULL)
+        return true;
+    /* Only the pages in use count. Replaying the log can leave free pages that
+     * the other members have since released by defragmenting. */
+    fit.store_bytes = store_size(domain->store).in_use;
+    fit.from_chorad = !quota_is_beside_etcd(quota);
+    fit.has_alarm = alarms_active(domain->alarms, ALARM_NOSPACE);
+    fit.in_quorum = quorum_needs_self(quota);
+    if (quota_fit_check(&fit, &msg) == 0)
+        return true;
+    engine_fail(quota->engine, "joining the cluster", msg.text);
+    return false;
+}
