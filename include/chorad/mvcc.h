@@ -130,6 +130,16 @@ int64_t mvcc_pruned(const struct mvcc *mvcc);
  * restart or mvcc_swap. Any thread. */
 bool mvcc_compaction_failed(const struct mvcc *mvcc);
 
+/* Returns whether a compaction has yet to delete its records, and none has failed. One
+ * that shutdown has ended stays unfinished. Any thread. */
+bool mvcc_is_compacting(const struct mvcc *mvcc);
+
+/* Makes the compactions scheduled so far run without pauses, and without waiting for pins
+ * that they may overtake. Calls `done` on the flush thread after them. Does nothing if
+ * they are already expedited. The loop thread only. */
+void mvcc_expedite_compactions(struct mvcc *mvcc,
+                               void (*done)(void *arg, int err), void *arg);
+
 /* ---- pins: any thread ------------------------------------------------- */
 
 struct mvcc_pin;

@@ -140,7 +140,8 @@ struct engine {
     bool stopping;
     bool detached; /* the transport is closed; the engine is about to close */
     bool pumping;
-    bool applying; /* the entry after `applied` is half applied */
+    bool applying;    /* the entry after `applied` is half applied */
+    bool apply_waits; /* the `may_apply` hook has refused that entry */
     /* A snapshot from the leader is replacing the state; nothing is applied
      * from its append until it is installed. */
     bool replacing;

@@ -114,6 +114,13 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
     return true;
 }
 
+static bool hook_may_apply(void *arg, const struct raft_entry *entry)
+{
+    struct node *node = arg;
+
+    return quota_may_apply(&node->quota, entry);
+}
+
 static bool hook_apply(void *arg, const struct raft_entry *entry,
                        uint64_t now_ns)
 {
@@ -287,15 +294,11 @@ static void on_backlog_flushed(void *arg, int err)
     engine_flushed(arg);
 }
 
-static bool hook_flush(void *arg)
+static void hook_flush(void *arg)
 {
     struct node *node = arg;
 
-    if (quota_await_compactions(&node->quota, on_backlog_flushed,
-                                &node->engine))
-        return true;
     store_flush(node->domain.store, on_backlog_flushed, &node->engine);
-    return false;
 }
 
 static void hook_authorize(void *arg, struct node_request *request)
@@ -326,6 +329,7 @@ static void hook_fatal(void *arg, const char *why)
 
 const struct engine_hooks node_engine_hooks = {
     .send = hook_send,
+    .may_apply = hook_may_apply,
     .apply = hook_apply,
     .applied = hook_applied,
     .idle = hook_idle,

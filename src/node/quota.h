@@ -17,7 +17,9 @@
  * 2. Without a quota, no voter is polled and NOSPACE is never raised.
  * 3. A write that does not fit this member's store proceeds only while the latest
  *    verdict is to continue.
- * 4. Only the loop calls these functions, unless they are marked otherwise. */
+ * 4. Only the loop calls these functions, unless they are marked otherwise.
+ * 5. An entry waits only for compactions that are already applied, which need no
+ *    further entry, and only if it could take the store beyond 75 % of the quota. */
 #ifndef CHORAD_NODE_QUOTA_H
 #define CHORAD_NODE_QUOTA_H
 
@@ -34,6 +36,8 @@ struct quota {
     struct quota_check *check; /* allocated when the store first is full */
     _Atomic uint64_t quorum_room_bytes;
     uint64_t beside_etcd_warn_ns;
+    uint64_t limit_bytes; /* while compactions are unfinished; otherwise 0 */
+    uint64_t waited_ms;   /* since an entry was last within that limit */
 };
 
 /* ---- quota.c ---- */
@@ -70,9 +74,8 @@ int quota_admit_restored(const struct domain *domain, const char *data_dir,
 
 /* ---- compaction_wait.c ---- */
 
-/* Returns whether a replay must wait for the queued compactions. If so, calls `done` on
- * the flush thread after them. */
-bool quota_await_compactions(struct quota *quota,
-                             void (*done)(void *arg, int err), void *arg);
+/* Implements the engine's `may_apply` hook. Returns false while the entry must wait for
+ * compactions to free space. */
+bool quota_may_apply(struct quota *quota, const struct raft_entry *entry);
 
 #endif

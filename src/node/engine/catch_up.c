@@ -39,7 +39,7 @@ static bool backlog_exceeds(const struct engine *engine, uint64_t bytes)
         return has_received(engine, bytes);
     unflushed = engine->hooks->unflushed_bytes(engine->arg);
     return unflushed >= bytes ||
-           (raft_has_committed(engine->raft) &&
+           (engine_has_committed(engine) &&
             raft_first_within(engine->raft, bytes - unflushed) >
                 engine->applied + 1);
 }

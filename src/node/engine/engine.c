@@ -29,8 +29,8 @@ static void engine_turn(void *arg)
     enum loop_timer_part before = loop_timer_part(TURN_LOG);
     /* Take no new requests while committed entries wait to be applied.
      * Otherwise the apply backlog would keep growing. Another pass is scheduled
-     * below, except during a replay, which may have to wait for a flush and
-     * wakes the loop itself. */
+     * below, except during a replay or while applying waits. Both wake the
+     * loop themselves. */
     bool behind = engine_has_committed(engine);
     bool more;
 
@@ -44,7 +44,7 @@ static void engine_turn(void *arg)
     loop_timer_part(TURN_TASKS);
     more = engine_run_tasks(engine, TASKS_NS);
     loop_timer_part(before);
-    if ((behind && !engine->replay.active) || more)
+    if ((behind && !engine->replay.active && !engine->apply_waits) || more)
         wake_again(&engine->wake);
 }
 

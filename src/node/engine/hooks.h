@@ -10,6 +10,9 @@
 struct engine_hooks {
     /* Sends Raft messages to other members, and takes ownership of them. */
     void (*send)(void *arg, struct raft_message *messages, size_t n);
+    /* Called before each entry is applied. False: the entry waits, and every pump asks
+     * again. The wait must end without further entries. */
+    bool (*may_apply)(void *arg, const struct raft_entry *entry);
     /* Applies a committed entry. engine_waiting finds its pending request, and
      * engine_respond completes it. False: only a part is applied, and the engine calls
      * again with the same entry after the loop has served its other work. */
@@ -38,9 +41,8 @@ struct engine_hooks {
     bool (*is_removed)(void *arg, uint64_t id);
     /* Returns the store's backlog, for chorad/write_limits.h. */
     uint64_t (*unflushed_bytes)(void *arg);
-    /* Starts to flush that backlog. Must call engine_flushed afterwards, also on failure.
-     * Returns true if a replay must not continue until then. */
-    bool (*flush)(void *arg);
+    /* Starts to flush that backlog. Must call engine_flushed afterwards, also on failure. */
+    void (*flush)(void *arg);
     /* Gives an internal request root's permissions. */
     void (*authorize)(void *arg, struct node_request *request);
     /* Before each attempt to propose the request: may replace its entry with one that

@@ -61,13 +61,20 @@ bool engine_apply_next(struct engine *engine, const struct raft_entry *entry,
 /* Call it when Raft has been opened. */
 void engine_begin_replay(struct engine *engine,
                          const struct wal_contents *contents);
-/* Applies entries of the replay for a short time. Returns true if it made progress. */
+/* Applies entries of the replay for a short time. Returns true if it can continue at once. */
 bool engine_continue_replay(struct engine *engine);
 /* Ends the replay, if there is one. Call it also when a snapshot takes its place. */
 void engine_end_replay(struct engine *engine);
 /* Starts a flush if the store's backlog is at least half of REPLAY_BACKLOG_BYTES, so that
  * it overlaps with applying. */
 void engine_flush_backlog(struct engine *engine);
+
+/* ---- apply_wait.c ---- */
+
+/* Returns whether the entry after `applied` may be applied now. If not, a wait begins. */
+bool engine_may_apply(struct engine *engine, const struct raft_entry *entry);
+/* Ends the wait if possible. Call it at the start of each pump. */
+void engine_check_apply_wait(struct engine *engine);
 
 /* ---- catch_up.c ---- */
 

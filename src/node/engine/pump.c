@@ -271,6 +271,8 @@ bool engine_apply_next(struct engine *engine, const struct raft_entry *entry,
                        uint64_t now_ns)
 {
     CHECK(entry->index == engine->applied + 1); /* invariant 2 */
+    if (!engine_may_apply(engine, entry))
+        return false;
     engine->applying = !engine->hooks->apply(engine->arg, entry, now_ns);
     check_may_change(engine);
     /* If the engine has halted or failed, the entry may not have taken effect.
@@ -309,7 +311,7 @@ static uint64_t apply_committed(struct engine *engine,
             continue;
         CHECK(entry->index <= synced ||
               entry->type == RAFT_ENTRY_NORMAL); /* invariant 8 */
-        /* Raft hands a half-applied entry out again with its next update. */
+        /* Raft hands a waiting or half-applied entry out again later. */
         if (!engine_apply_next(engine, entry, now_ns))
             return entry->index - 1;
         /* A leader's term begins with an empty entry. */
@@ -400,7 +402,7 @@ static void follow_committed(struct engine *engine,
     engine_reads_ready(engine, update->reads, update->read_count);
     raft_give_back(engine->raft, upto);
     raft_applied(engine->raft, upto);
-    if (!raft_has_committed(engine->raft))
+    if (!engine_has_committed(engine))
         engine->apply_since_ns = 0;
     engine_release_deferred(engine);
     engine_release_held(engine);
@@ -452,6 +454,7 @@ void engine_pump(struct engine *engine)
     CHECK(pthread_equal(pthread_self(), engine->thread)); /* invariant 7 */
     engine->pumping = true;
     before = loop_timer_part(TURN_RAFT);
+    engine_check_apply_wait(engine);
     engine_update_intake(engine);
     while (!engine->failed && !more && raft_has_update(engine->raft)) {
         loop_timer_part(TURN_RAFT);

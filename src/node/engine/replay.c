@@ -38,7 +38,7 @@ static bool may_replay(const struct engine *engine)
 
 bool engine_has_committed(const struct engine *engine)
 {
-    return may_replay(engine) ||
+    return may_replay(engine) || engine->apply_waits ||
            (engine->raft != NULL && raft_has_committed(engine->raft));
 }
 
@@ -54,7 +54,7 @@ void engine_flush_backlog(struct engine *engine)
         engine->hooks->unflushed_bytes(engine->arg) >=
             REPLAY_BACKLOG_BYTES / 2 &&
         !atomic_exchange(&engine->replay.flushing, true))
-        engine->replay.flush_blocks = engine->hooks->flush(engine->arg);
+        engine->hooks->flush(engine->arg);
 }
 
 /* A half-applied entry never waits, because the store flushes only whole entries. */
@@ -62,8 +62,7 @@ static bool replay_awaits_flush(struct engine *engine)
 {
     engine_flush_backlog(engine);
     if (engine->applying || !atomic_load(&engine->replay.flushing) ||
-        (!engine->replay.flush_blocks &&
-         engine->hooks->unflushed_bytes(engine->arg) < REPLAY_BACKLOG_BYTES))
+        engine->hooks->unflushed_bytes(engine->arg) < REPLAY_BACKLOG_BYTES)
         return false;
     MARK_RARE("engine: replay waits for a flush");
     return true;
@@ -106,5 +105,5 @@ bool engine_continue_replay(struct engine *engine)
     engine->hooks->applied(engine->arg);
     if (engine->applied == last)
         engine_end_replay(engine);
-    return true;
+    return !engine->apply_waits;
 }

@@ -40,6 +40,11 @@ bool engine_has_committed(const struct engine *engine);
 /* Reports the end of the `flush` hook's work. Any thread. */
 void engine_flushed(struct engine *engine);
 
+/* ---- apply_wait.c ---- */
+
+/* Makes the loop ask the `may_apply` hook again, without waiting for a tick. Any thread. */
+void engine_retry_apply(struct engine *engine);
+
 /* ---- catch_up.c: the entries that this member has missed while it was down ---- */
 
 /* Returns whether this member does not serve yet, and has already received more than
@@ -66,7 +71,6 @@ struct startup_replay {
     bool active;
     struct wal_reread *reread; /* for the entries before Raft's log */
     atomic_bool flushing;
-    bool flush_blocks; /* the result of the last `flush` hook */
     struct raft_message
         dropped; /* owns nothing; `from` is RAFT_NONE if unset */
 };

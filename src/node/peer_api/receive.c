@@ -9,7 +9,7 @@
  * next append, which must then not be dropped. */
 static bool apply_lags(const struct engine *engine)
 {
-    return engine->raft != NULL && raft_has_committed(engine->raft) &&
+    return engine->raft != NULL && engine_has_committed(engine) &&
            raft_first_within(engine->raft, write_limits()->unapplied_bytes) >
                engine->applied + 1;
 }

@@ -1,27 +1,89 @@
-/* Makes a replay wait for its compactions near the quota. */
+/* Keeps applying from outrunning the compactions near the quota.
+ *
+ * A member that catches up applies writes much faster than clients made them, while the
+ * compactions between them take their usual time. It cannot always tell that it lags:
+ * after a pause, the appends in its sockets look like new ones. The rule therefore depends
+ * only on the store. While a compaction is unfinished, an entry waits if it would take the
+ * pages in use beyond a limit. Without an unfinished compaction, the store holds no more
+ * records than any other member's did at the same entry. */
 #include "internal.h"
 
-static int64_t end_empty_job(void *arg, struct store_txn *txn)
+#include "chorad/base/check.h"
+#include "chorad/base/log.h"
+
+/* A hung disk or a long hash can delay a compaction indefinitely. A member that serves
+ * clients waits only this long, which is less than the request timeout. */
+#define SERVING_WAIT_MS 5000
+
+/* Returns the limit for compactions that begin with `in_use` bytes. It always allows some
+ * growth, so that a member whose data really is near or above the quota does not stop
+ * at every compaction. */
+static uint64_t compaction_limit_bytes(uint64_t in_use, uint64_t quota_bytes)
 {
-    (void)arg;
-    (void)txn;
-    return -1;
+    if (in_use >= quota_bytes)
+        return in_use + quota_bytes / 10;
+    if (in_use < quota_bytes / 2)
+        in_use = quota_bytes / 2;
+    return in_use + (quota_bytes - in_use) / 2;
 }
 
-/* The store grows if a replay applies writes faster than its compactions free
- * space. Near the quota, the replay therefore waits for an empty job, which
- * follows the flush and all queued compactions. Otherwise it does not wait for
- * compactions, which can take long and would delay the startup. */
-bool quota_await_compactions(struct quota *quota,
-                             void (*done)(void *arg, int err), void *arg)
+static bool outruns_compactions(struct quota *quota, uint64_t cost)
 {
     const struct domain *domain = quota->domain;
+    uint64_t in_use;
 
-    if (!quota->engine->replay.active ||
-        mvcc_pruned(domain->mvcc) >= mvcc_compacted(domain->mvcc) ||
-        quota_has_room(domain, 4 * REPLAY_BACKLOG_BYTES))
+    if (domain->quota_bytes == 0 || !mvcc_is_compacting(domain->mvcc)) {
+        quota->limit_bytes = 0;
         return false;
-    store_unthrottle_check(domain->store);
-    store_job(domain->store, end_empty_job, done, arg);
-    return true;
+    }
+    in_use = store_size(domain->store).in_use;
+    if (quota->limit_bytes == 0)
+        quota->limit_bytes =
+            compaction_limit_bytes(in_use, domain->quota_bytes);
+    CHECK(quota->limit_bytes >= domain->quota_bytes / 4 * 3); /* invariant 5 */
+    /* Unflushed writes count twice, because `in_use` has only an estimate for them, and
+     * they may leave their pages half empty. */
+    return in_use + store_pending_bytes(domain->store) + cost >
+           quota->limit_bytes;
+}
+
+/* Runs on the store's flush thread. */
+static void on_compactions_ended(void *arg, int err)
+{
+    (void)err;
+    engine_retry_apply(arg);
+}
+
+bool quota_may_apply(struct quota *quota, const struct raft_entry *entry)
+{
+    struct engine *engine = quota->engine;
+
+    if (!outruns_compactions(quota, entry->len)) {
+        quota->waited_ms = 0;
+        return true;
+    }
+    /* A leader's own entries are new, and were checked when they were proposed. */
+    if ((engine->role == RAFT_LEADER && entry->term == engine->term) ||
+        quota->waited_ms >= SERVING_WAIT_MS)
+        return true;
+    mvcc_expedite_compactions(quota->domain->mvcc, on_compactions_ended,
+                              engine);
+    return false;
+}
+
+/* Time is counted in ticks, so a pause of the process does not count. */
+void quota_count_wait(struct quota *quota)
+{
+    const struct engine *engine = quota->engine;
+
+    if (!engine->apply_waits ||
+        atomic_load(&engine->status.stage) != NODE_SERVING)
+        return;
+    quota->waited_ms += engine->config.heartbeat_ms;
+    if (quota->waited_ms >= SERVING_WAIT_MS)
+        log_warn("the compaction is not freeing space; applying further "
+                 "writes, which may exceed the quota",
+                 LOG_U64("size-bytes", store_size(quota->domain->store).total),
+                 LOG_U64("quota-bytes", quota->domain->quota_bytes),
+                 LOG_STR("remedy", "check this member's disk"));
 }

@@ -13,6 +13,11 @@ bool quota_has_room(const struct domain *domain, uint64_t cost);
 
 void quota_start_due_round(struct quota *quota, uint64_t now_ns);
 
+/* ---- compaction_wait.c ---- */
+
+/* Called on every tick. */
+void quota_count_wait(struct quota *quota);
+
 /* ---- beside_etcd.c ---- */
 
 /* Returns whether a voter ran etcd when this member last had contact with it. */

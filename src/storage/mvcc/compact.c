@@ -46,7 +46,8 @@ static size_t limit_work(uint64_t work)
     return work < STEP_WORK_MAX ? work : STEP_WORK_MAX;
 }
 
-/* Returns the work for the next step: `usual`, or more if the compaction lags. */
+/* Returns the work for the next step: `usual`, or more if the compaction lags. An
+ * expedited one always counts as lagging. */
 static size_t plan_step(struct compaction *c, struct store_txn *txn,
                         size_t usual)
 {
@@ -54,6 +55,8 @@ static size_t plan_step(struct compaction *c, struct store_txn *txn,
         WORK_PER_WRITE * (atomic_load(&c->mvcc->counters.records) - c->written);
     uint64_t done = c->n_dropped + c->visited;
 
+    if (c->request.rev <= atomic_load(&c->mvcc->expedited))
+        due = done + (uint64_t)STEP_WORK_MAX + 1;
     c->lags = due > done + usual;
     if (!c->lags)
         return usual;
@@ -194,6 +197,31 @@ void compact_start(struct mvcc *mvcc, const struct compact_request *request)
 bool mvcc_compaction_failed(const struct mvcc *mvcc)
 {
     return atomic_load(&mvcc->compaction_failed);
+}
+
+bool mvcc_is_compacting(const struct mvcc *mvcc)
+{
+    return atomic_load(&mvcc->finished) < atomic_load(&mvcc->compacted) &&
+           !mvcc_compaction_failed(mvcc);
+}
+
+static int64_t end_empty_job(void *arg, struct store_txn *txn)
+{
+    (void)arg;
+    (void)txn;
+    return -1;
+}
+
+void mvcc_expedite_compactions(struct mvcc *mvcc,
+                               void (*done)(void *arg, int err), void *arg)
+{
+    int64_t rev = atomic_load(&mvcc->compacted);
+
+    if (atomic_exchange(&mvcc->expedited, rev) == rev)
+        return;
+    store_unthrottle_check(mvcc->store);
+    /* Jobs run in order, so this one ends after the compactions. */
+    store_job(mvcc->store, end_empty_job, done, arg);
 }
 
 int mvcc_compact(struct mvcc *mvcc, int64_t rev,

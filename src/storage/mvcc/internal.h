@@ -70,6 +70,8 @@ struct mvcc {
     _Atomic int64_t pruned; /* increases before anything is removed */
     /* The last compaction that is complete on disk; -1: none. */
     _Atomic int64_t finished;
+    /* mvcc_expedite_compactions applies up to this revision. */
+    _Atomic int64_t expedited;
     atomic_bool compaction_failed;
     int64_t scheduled; /* the last scheduled compaction, at open; -1: none */
     /* The number of mvcc_swap calls. */

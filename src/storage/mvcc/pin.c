@@ -100,7 +100,8 @@ struct pin_wait pin_begin_wait(const struct mvcc *mvcc, int64_t rev,
 static const char *reached_bound(const struct mvcc *mvcc,
                                  const struct pin_wait *wait, uint64_t now_ns)
 {
-    if (store_size(mvcc->store).in_use >= wait->size_bytes)
+    if (store_size(mvcc->store).in_use >= wait->size_bytes ||
+        wait->rev <= atomic_load(&mvcc->expedited))
         return "the database needs the space";
     return now_ns - wait->began_ns >= mvcc->config.pin_wait_ns
                ? "the clients took too long"

@@ -159,10 +159,16 @@ static uint64_t on_unflushed_bytes(void *arg)
     return b->full ? UINT64_MAX : 0;
 }
 
-static bool on_flush(void *arg)
+static void on_flush(void *arg)
 {
     (void)arg;
-    return false;
+}
+
+static bool on_may_apply(void *arg, const struct raft_entry *entry)
+{
+    (void)arg;
+    (void)entry;
+    return true;
 }
 
 static void on_authorize(void *arg, struct node_request *request)
@@ -190,6 +196,7 @@ static int on_adapt(void *arg, struct node_request *request)
 
 static const struct engine_hooks hooks = {
     .send = on_send,
+    .may_apply = on_may_apply,
     .apply = on_apply,
     .applied = on_applied,
     .idle = on_idle,
