@@ -84,6 +84,7 @@ chorad_module(domain apply feed DIR machine)
 chorad_group(ops)
 chorad_module(data_dir base)
 chorad_module(quota_fit base)
+chorad_module(etcd_files data_dir snapshot cluster wal)
 chorad_module(identity data_dir base)
 chorad_module(recovery identity json)
 chorad_module(pki tls base)
@@ -103,7 +104,7 @@ chorad_module(replay backup_io filter domain snapshot data_dir DIR backup/replay
 # The engine drives Raft and reaches the other parts only through hooks; node connects
 # them.
 chorad_group(node)
-chorad_module(member_table data_dir request wal HEADERS node/member_table.h)
+chorad_module(member_table etcd_files request wal HEADERS node/member_table.h)
 chorad_module(import member_table identity quota_fit snapshot alarm)
 chorad_module(node_flow base DIR flow
   HEADERS chorad/batching.h chorad/write_limits.h chorad/write_rate.h)

@@ -10,12 +10,13 @@
  * The new store is built in a temporary directory and renamed once it is
  * durable, so an interrupted import starts again from scratch. The import reads
  * etcd's files and never changes them, so etcd can reopen the directory while it can
- * replay the WAL from the database's last entry. The database is then renamed,
- * so that no backup job continues to copy it. */
+ * replay the WAL from the database's last entry. chorad/etcd_files.h describes
+ * what happens to those files afterwards. */
 #ifndef CHORAD_IMPORT_H
 #define CHORAD_IMPORT_H
 
 #include "chorad/base/err.h"
+#include "chorad/etcd_files.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -45,27 +46,5 @@ struct import_config {
  * ERR_EXISTS: member/snap/db is beside a store that did not come from it. An error before
  * the renames changes nothing. */
 int import_run(const struct import_config *config, struct errmsg *msg);
-
-/* Returns whether etcd has run in the directory since the import, so that the store is out
- * of date whatever its index. `wal_dir` may be NULL for the default. If the WAL cannot
- * be read, a database with another index is enough. */
-bool import_is_superseded(const char *data_dir, const char *wal_dir);
-
-struct cluster;
-
-/* Returns whether the cluster version lets an etcd before 3.7 start on the directory. That
- * ignores chorad's snapshot records, and needs only the WAL's segments. Accepts NULL. */
-bool import_allows_older_etcd(const struct cluster *cluster);
-
-/* Renames etcd's database if it ends before `wal_start`, and removes an empty one.
- * `wal_start` is the index of the WAL's newest durable snapshot record or, for an older
- * etcd, the index before which segments are purged. Call it after import_run, with the
- * WAL locked. Blocks. Failures are logged, and the next call tries again. */
-void import_retire(const char *data_dir, uint64_t wal_start);
-
-/* Logs a warning if etcd's database still has its name. */
-void import_warn_if_frozen(const char *data_dir);
-/* Renames etcd's database to db.frozen. Blocks, and logs failures. */
-void import_hide_database(const char *data_dir);
 
 #endif

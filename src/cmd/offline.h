@@ -2,6 +2,7 @@
 #ifndef CHORAD_CMD_OFFLINE_H
 #define CHORAD_CMD_OFFLINE_H
 
+#include "chorad/etcd_files.h"
 #include "chorad/store.h"
 #include "chorad/wal.h"
 #include "cmd/cli.h"
@@ -65,20 +66,9 @@ void database_close(struct database *db);
 
 /* ---- member/snap ---- */
 
-/* ERR_INVALID, with the remedy, if etcd has run since the import. `wal_dir` may be NULL
- * for the default. */
-int snap_dir_check_imported(const char *snap_dir, const char *wal_dir,
-                            struct errmsg *msg);
-/* The same, or if a database in `snap_dir` has applied entries after `index`, as after an
- * interrupted installation of a snapshot. `snap_dir` may be NULL. */
-int snap_dir_check_older(const char *snap_dir, const char *wal_dir,
-                         uint64_t index, struct errmsg *msg);
-/* Prints that error as a warning, and returns whether there was one. */
+/* Prints the error of snap_dir_check_older as a warning. Returns whether there was one. */
 bool snap_dir_warn_if_newer(const char *snap_dir, const char *wal_dir,
                             uint64_t index);
-/* Returns `err`, the failure to open `path`. If that is member/snap/db in chorad's data
- * directory, `msg` names what to use instead. */
-int snap_dir_explain_missing(const char *path, int err, struct errmsg *msg);
 
 /* ---- a new WAL ---- */
 
@@ -104,13 +94,9 @@ struct bbolt_file {
     bool has_sum; /* a SHA-256 follows the image */
 };
 
-/* Opens the file, and calls bbolt_file_check_current. */
+/* Opens the file, and calls etcd_file_check_current. */
 int bbolt_file_open(struct bbolt_file *image, const char *path,
                     struct errmsg *msg);
-/* ERR_INVALID if the file is etcd's database in a directory that chorad has taken over,
- * unless the store there is known to be no newer. */
-int bbolt_file_check_current(const struct bbolt_file *image,
-                             struct errmsg *msg);
 void bbolt_file_close(struct bbolt_file *image);
 /* Reads exactly `len` bytes, or fails. */
 int bbolt_file_read(const struct bbolt_file *image, uint64_t offset,

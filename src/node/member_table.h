@@ -35,6 +35,7 @@
 #define CHORAD_NODE_MEMBER_TABLE_H
 
 #include "chorad/cluster.h"
+#include "chorad/etcd_files.h"
 #include "chorad/wal.h"
 
 /* A data directory whose database has been converted to a store. */
@@ -64,9 +65,6 @@ int member_table_receive(const char *dir, const struct raft_snapshot *snapshot,
 int member_table_check(struct cluster *cluster, const struct wal_contents *log,
                        uint64_t index, struct errmsg *msg);
 
-/* Returns the path of the snapshot's .snap file in `snap_dir`. The caller frees it. */
-char *member_table_snap_path(const char *snap_dir,
-                             struct wal_position snapshot);
 /* Durably writes a .snap file with the table, from which a startup after a crash reads it
  * again. */
 int member_table_write_snap(const char *path, struct wal_position snapshot,

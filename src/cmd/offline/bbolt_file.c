@@ -29,7 +29,7 @@ int bbolt_file_open(struct bbolt_file *image, const char *path,
         return err_set(msg, ERR_INVALID, "%s: not a regular file", path);
     image->size = (uint64_t)st.st_size;
     image->has_sum = snapshot_has_sum(image->size);
-    return bbolt_file_check_current(image, msg);
+    return etcd_file_check_current(path, msg);
 }
 
 void bbolt_file_close(struct bbolt_file *image)

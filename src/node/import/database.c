@@ -3,52 +3,15 @@
 #include "internal.h"
 
 #include "chorad/base/file_lock.h"
-#include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#define RECEIVED ".snap.db"
 
 static char *import_db_path(const struct import_config *config)
 {
     return mem_strdup(data_path(config->data_dir, DATA_ETCD_DB).text);
-}
-
-static char *received_path(const char *data_dir, uint64_t index)
-{
-    return mem_printf("%s/" DATA_SNAP "/%016" PRIx64 RECEIVED, data_dir, index);
-}
-
-bool import_db_received_at(const char *data_dir, uint64_t index)
-{
-    char *path = received_path(data_dir, index);
-    bool found = access(path, F_OK) == 0;
-
-    free(path);
-    return found;
-}
-
-/* Checking the name is enough, because etcd gives a received database this name
- * only when all of it is on disk. */
-bool import_db_received(const struct import_config *config)
-{
-    DIR *d = opendir(data_path(config->data_dir, DATA_SNAP).text);
-    const struct dirent *entry;
-    bool found = false;
-
-    while (d != NULL && !found && (entry = readdir(d)) != NULL) {
-        size_t len = strlen(entry->d_name);
-
-        found = len == 16 + strlen(RECEIVED) &&
-                strcmp(entry->d_name + 16, RECEIVED) == 0;
-    }
-    if (d != NULL)
-        (void)closedir(d);
-    return found;
 }
 
 /* Takes the lock that etcd holds on an open database. Until the store is built,
@@ -102,9 +65,10 @@ static int open_received(struct database *db,
     uint64_t index = log->snapshot.index;
 
     import_db_close(db);
-    *db = (struct database){.path = received_path(config->data_dir, index),
-                            .fd = -1,
-                            .received = true};
+    *db = (struct database){
+        .path = etcd_files_received_path(config->data_dir, index),
+        .fd = -1,
+        .received = true};
     if (access(db->path, F_OK) != 0)
         return err_set(msg, ERR_CORRUPT,
                        "the WAL in %s begins after entry %" PRIu64

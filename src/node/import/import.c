@@ -102,7 +102,7 @@ static int import_database(struct import *t, const struct import_config *config,
         err = set_store_aside(config, t->log.metadata.node_id, msg);
     /* Write the note before the store is in place. A startup that finds the
      * store without a note could refuse etcd's database as foreign
-     * (leftover.c). */
+     * (etcd_files/classify.c). */
     if (err == 0 && t->own.exists)
         err = import_note_write(config->data_dir,
                                 t->db.received ? &t->own.info : info,
@@ -129,7 +129,7 @@ static int check_unused_database(const struct import_config *config,
     int err = wal_exists(config->wal_dir, &has_log, msg);
 
     *unused = false;
-    if (err < 0 || has_log || import_db_received(config))
+    if (err < 0 || has_log || etcd_files_has_received(config->data_dir))
         return err;
     return import_db_unused(config, unused, msg);
 }
@@ -140,7 +140,8 @@ static int import_first(struct import *t, struct errmsg *msg)
     int err =
         t->own.exists ? check_unused_database(t->config, &unused, msg) : 0;
 
-    if (err < 0 || unused || (!t->own.exists && !import_db_received(t->config)))
+    if (err < 0 || unused ||
+        (!t->own.exists && !etcd_files_has_received(t->config->data_dir)))
         return err;
     err = read_log(t, msg);
     if (err == 0)
@@ -176,11 +177,10 @@ static int import_if_store_is_behind(struct import *t, struct errmsg *msg)
 
     if (err < 0)
         return err;
-    if (leftover_is_foreign(&t->own) ||
-        leftover_is_copied_back(config.data_dir, &t->own, index))
+    if (leftover_is_foreign(&t->own, index))
         return leftover_refuse(config.data_dir, msg);
     is_own_newer = t->own.info.index > index;
-    if (!is_own_newer && !import_db_received(&config))
+    if (!is_own_newer && !etcd_files_has_received(config.data_dir))
         return 0;
     err = read_log(t, msg);
     if (err == 0 && is_own_newer &&
@@ -200,7 +200,8 @@ static int import_beside_store(struct import *t, struct errmsg *msg)
 {
     int err = leftover_has_changed(&t->own) ? read_log(t, msg) : 0;
 
-    if (err < 0 || (!t->own.exists && !import_db_received(t->config)))
+    if (err < 0 ||
+        (!t->own.exists && !etcd_files_has_received(t->config->data_dir)))
         return err;
     return etcd_has_returned(t->config->data_dir, &t->own, &t->log)
                ? import_again(t, msg)
@@ -214,7 +215,7 @@ static int import_if_needed(struct import *t, struct errmsg *msg)
 
     /* A lost store can be rebuilt from etcd's database and the WAL. */
     if (err == 0 && !has_store)
-        import_reveal_database(t->config->data_dir);
+        leftover_reveal(t->config->data_dir);
     if (err == 0)
         err = leftover_read(t->config->data_dir, &t->own, msg);
     if (err == 0)
@@ -222,7 +223,8 @@ static int import_if_needed(struct import *t, struct errmsg *msg)
     if (err == 0 && t->db.path != NULL)
         err = leftover_read(t->config->data_dir, &t->own, msg);
     if (err == 0)
-        leftover_accept(t->config, &t->own, t->db.path != NULL);
+        leftover_accept(t->config->data_dir, t->config->version, &t->own,
+                        t->db.path != NULL);
     return err;
 }
 

@@ -75,7 +75,7 @@ static int take_snap_evidence(const struct raft_snapshot *snapshot,
 static int read_snap_file(const char *dir, struct wal_position name,
                           struct table_evidence *evidence, struct errmsg *msg)
 {
-    char *path = member_table_snap_path(dir, name);
+    char *path = etcd_files_snap_path(dir, name);
     struct raft_snapshot *snapshot = NULL;
     struct buf file = {0};
     int err = file_read(path, SNAP_FILE_MAX, &file, msg);

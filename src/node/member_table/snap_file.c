@@ -6,16 +6,9 @@
 #include "chorad/base/file.h"
 #include "chorad/base/pb.h"
 #include "chorad/raftpb.h"
-#include <inttypes.h>
 #include <stdlib.h>
 
 enum { SNAP_FIELD_CRC = 1, SNAP_FIELD_DATA = 2 };
-
-char *member_table_snap_path(const char *snap_dir, struct wal_position snapshot)
-{
-    return mem_printf("%s/%016" PRIx64 "-%016" PRIx64 ".snap", snap_dir,
-                      snapshot.term, snapshot.index);
-}
 
 int snap_file_read(struct bytes file, struct raft_snapshot **snapshot)
 {

@@ -1,9 +1,9 @@
-/* Schedules the hiding of etcd's frozen database; see import/frozen.c. */
+/* Schedules the hiding of etcd's frozen database; see etcd_files/frozen.c. */
 #include "internal.h"
 
 #include "chorad/base/log_rate.h"
 #include "chorad/base/units.h"
-#include "chorad/import.h"
+#include "chorad/etcd_files.h"
 
 #include <stdlib.h>
 
@@ -23,9 +23,9 @@ static void run_hiding(struct node_work *work)
     const struct hiding *hiding = container_of(work, struct hiding, work);
 
     if (hiding->only_warns)
-        import_warn_if_frozen(hiding->data_dir);
+        leftover_warn_if_frozen(hiding->data_dir);
     else
-        import_hide_database(hiding->data_dir);
+        leftover_hide(hiding->data_dir);
 }
 
 static void free_hiding(struct node_work *work)

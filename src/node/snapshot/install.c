@@ -294,7 +294,7 @@ static void start_install(struct snapshotter *snapshotter,
     in->received = mem_strdup(path);
     in->image = mem_printf("%s/%016" PRIx64 ".snap.db", snapshotter->dir,
                            in->snapshot->index);
-    in->table = member_table_snap_path(snapshotter->dir, install_position(in));
+    in->table = etcd_files_snap_path(snapshotter->dir, install_position(in));
     in->dir = snapshotter_install_dir(snapshotter->domain->dir);
     in->began_ns = clock_mono_ns();
     in->work.queue = NODE_QUEUE_INSTALL;

@@ -5,7 +5,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
-#include "chorad/import.h"
+#include "chorad/etcd_files.h"
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>

@@ -103,15 +103,6 @@ void boot_advise(struct boot *boot, int err, struct errmsg *msg);
 bool boot_has_data(const struct boot *boot);
 bool boot_log_is_empty(const struct boot *boot);
 
-/* ---- snap_dir.c ---- */
-
-/* Sets is_snap_removed, or else creates member/snap if it is missing. */
-int boot_find_snap_dir(struct boot *boot, struct errmsg *msg);
-/* Fails if member/snap was removed, and other voters can replace this member's data. */
-int boot_check_snap_dir(const struct boot *boot, struct errmsg *msg);
-/* Creates member/snap with its README. Only logs a failure. */
-void boot_mark_snap_dir(const struct boot *boot);
-
 /* ---- first_term.c ---- */
 
 /* Returns the lowest term for the first election after a restore, a recovery or

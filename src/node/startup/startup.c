@@ -212,8 +212,13 @@ static int conclude_startup(struct boot *boot, const struct startup_row *row,
         CHECK(row->action == ACTION_RUN || row->action == ACTION_FORCE ||
               row->action == ACTION_RECOVER);
         cluster_start_close(boot->start);
-        if (row->action == ACTION_RUN)
-            err = boot_check_snap_dir(boot, msg);
+        if (row->action == ACTION_RUN && boot->is_snap_removed &&
+            boot_has_data(boot))
+            err = snap_dir_report_removed(
+                boot->startup->snapshotter->dir,
+                cluster_has_other_voter(boot->startup->domain->cluster,
+                                        boot->log.metadata.node_id),
+                msg);
     }
     return err < 0 ? err : boot_open_raft(boot, row->action, msg);
 }
@@ -275,7 +280,7 @@ int startup_run(struct startup *startup, struct cluster_start *start,
         mem_strdup(data_wal_path(config->data_dir, config->wal_dir).text);
     startup->snapshotter->dir =
         mem_strdup(data_path(config->data_dir, DATA_SNAP).text);
-    err = boot_find_snap_dir(&boot, msg);
+    err = snap_dir_find(config->data_dir, &boot.is_snap_removed, msg);
     if (err == 0)
         err = data_dir_sync(config->data_dir, msg);
     if (err == 0)
@@ -294,7 +299,7 @@ int startup_run(struct startup *startup, struct cluster_start *start,
                           ? 0
                           : startup->snapshotter->index);
     if (err == 0)
-        boot_mark_snap_dir(&boot);
+        snap_dir_mark(config->data_dir);
     wal_contents_close(&boot.log);
     cluster_start_close(&boot.saved);
     cluster_list_close(&boot.report.members);

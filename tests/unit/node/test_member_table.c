@@ -283,7 +283,7 @@ static void write_snap_file(const struct table_test *t, const char *seats,
 {
     struct wal_position position = {SNAPSHOT_INDEX, SNAPSHOT_TERM};
     char *path =
-        member_table_snap_path(data_path(t->root, DATA_SNAP).text, position);
+        etcd_files_snap_path(data_path(t->root, DATA_SNAP).text, position);
     struct cluster *v2 = cluster_new();
 
     fill_table(v2, seats, "v", version);

@@ -10,8 +10,9 @@
 
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
-#include "chorad/data_dir.h"
 
+#include <fnmatch.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define SNAP_MARKER DATA_STORE "/has-snap"
@@ -27,34 +28,29 @@ static const char snap_readme[] =
     "Hash offline:              chorad hashkv DIR\n"
     "Verify offline:            chorad check --data-dir DIR\n";
 
-int boot_find_snap_dir(struct boot *boot, struct errmsg *msg)
+int snap_dir_find(const char *data_dir, bool *is_removed, struct errmsg *msg)
 {
-    const char *data_dir = boot->startup->config->data_dir;
-    const char *dir = boot->startup->snapshotter->dir;
+    struct data_path dir = data_path(data_dir, DATA_SNAP);
     bool exists = true;
     int err = 0;
 
     if (file_exists(data_path(data_dir, SNAP_MARKER).text))
-        err = file_check_exists(dir, &exists, msg);
-    boot->is_snap_removed = !exists;
-    /* A removed directory is not created here, so that boot_check_snap_dir
-     * refuses the next startup too. */
+        err = file_check_exists(dir.text, &exists, msg);
+    *is_removed = !exists;
+    /* A removed directory is not created here, so that the next startup
+     * is refused too. */
     if (err < 0 || !exists)
         return err;
-    err = file_make_dirs(dir, msg);
+    err = file_make_dirs(dir.text, msg);
     return err < 0
                ? err_wrap(msg, err, "--data-dir must be a writable directory")
                : 0;
 }
 
-int boot_check_snap_dir(const struct boot *boot, struct errmsg *msg)
+int snap_dir_report_removed(const char *dir, bool has_other_voter,
+                            struct errmsg *msg)
 {
-    const char *dir = boot->startup->snapshotter->dir;
-
-    if (!boot->is_snap_removed || !boot_has_data(boot))
-        return 0;
-    if (cluster_has_other_voter(boot->startup->domain->cluster,
-                                boot->log.metadata.node_id))
+    if (has_other_voter)
         return err_set(
             msg, ERR_NOTFOUND,
             "%s has been removed, which discards no data, because chorad's "
@@ -77,11 +73,10 @@ static int write_if_missing(const char *path, const char *text,
                : file_write_atomic(path, text, strlen(text), 0600, msg);
 }
 
-void boot_mark_snap_dir(const struct boot *boot)
+void snap_dir_mark(const char *data_dir)
 {
-    const char *data_dir = boot->startup->config->data_dir;
     struct errmsg msg = {""};
-    int err = file_make_dirs(boot->startup->snapshotter->dir, &msg);
+    int err = file_make_dirs(data_path(data_dir, DATA_SNAP).text, &msg);
 
     if (err == 0)
         err = write_if_missing(data_path(data_dir, DATA_SNAP_README).text,
@@ -91,4 +86,23 @@ void boot_mark_snap_dir(const struct boot *boot)
     if (err < 0)
         log_warn("failed to write " DATA_SNAP_README,
                  LOG_STR("error", msg.text));
+}
+
+int snap_dir_explain_missing(const char *path, int err, struct errmsg *msg)
+{
+    char *member;
+
+    if (err != ERR_NOTFOUND || fnmatch("*snap/db", path, 0) != 0)
+        return err;
+    member = mem_printf("%.*s", (int)(strlen(path) - strlen("snap/db")), path);
+    if (file_exists(
+            data_path(member[0] != '\0' ? member : ".", DATA_NAME_STORE).text))
+        (void)err_set(msg, err,
+                      "%s does not exist, because chorad's database is "
+                      "%skv/data.mdb. Use a snapshot from `etcdctl snapshot "
+                      "save`, or pass the data directory to `chorad hashkv` or "
+                      "`chorad snapshot restore --skip-hash-check`",
+                      path, member);
+    free(member);
+    return err;
 }

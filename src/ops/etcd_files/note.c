@@ -122,15 +122,15 @@ int import_note_end(const char *data_dir, struct errmsg *msg)
                          data_path(data_dir, DATA_IMPORTED).text, msg);
 }
 
-void import_write_readme(const struct import_config *config,
+void import_write_readme(const char *data_dir, const char *version,
                          const struct snapshot_info *info)
 {
     struct errmsg msg = {""};
-    char *text = mem_printf(imported_readme, config->version,
+    char *text = mem_printf(imported_readme, version,
                             info->version[0] ? info->version : "3.5 or older",
-                            info->index, config->data_dir, info->index);
+                            info->index, data_dir, info->index);
 
-    if (write_note_file(config->data_dir, DATA_README, text, &msg) < 0)
+    if (write_note_file(data_dir, DATA_README, text, &msg) < 0)
         log_warn("failed to write the migration note in the data directory",
                  LOG_STR("error", msg.text));
 }

@@ -26,14 +26,14 @@ static bool rename_database(const char *data_dir, const char *from_name,
     return false;
 }
 
-void import_hide_database(const char *data_dir)
+void leftover_hide(const char *data_dir)
 {
     struct leftover db;
 
     /* A file that an operator has put there is left for the next startup to report. */
     if (!file_exists(data_path(data_dir, DATA_ETCD_DB).text) ||
         leftover_read(data_dir, &db, NULL) < 0 || !db.note.exists ||
-        leftover_is_foreign(&db))
+        leftover_is_foreign(&db, 0))
         return;
     if (rename_database(data_dir, DATA_ETCD_DB, DATA_ETCD_DB_FROZEN))
         log_warn(
@@ -44,12 +44,12 @@ void import_hide_database(const char *data_dir)
                     "etcd, see README.chorad in the data directory"));
 }
 
-void import_reveal_database(const char *data_dir)
+void leftover_reveal(const char *data_dir)
 {
     (void)rename_database(data_dir, DATA_ETCD_DB_FROZEN, DATA_ETCD_DB);
 }
 
-void import_warn_if_frozen(const char *data_dir)
+void leftover_warn_if_frozen(const char *data_dir)
 {
     struct data_path path = data_path(data_dir, DATA_ETCD_DB);
 

@@ -1,0 +1,44 @@
+/* Declares the types and functions that the files of src/ops/etcd_files share. */
+#ifndef CHORAD_ETCD_FILES_INTERNAL_H
+#define CHORAD_ETCD_FILES_INTERNAL_H
+
+#include "chorad/etcd_files.h"
+
+/* ---- names.c ---- */
+
+enum etcd_file_kind {
+    ETCD_FILE_OTHER,
+    ETCD_FILE_OWN,              /* db */
+    ETCD_FILE_OWN_RENAMED,      /* db.frozen, db.stale or another suffix */
+    ETCD_FILE_RECEIVED,         /* <index>.snap.db */
+    ETCD_FILE_RECEIVED_RENAMED, /* any other name that ends in .snap.db */
+};
+
+/* Classifies a file in member/snap by its name. */
+enum etcd_file_kind etcd_file_kind(const char *name);
+bool etcd_files_has_received_at(const char *data_dir, uint64_t index);
+
+/* ---- note.c ---- */
+
+int import_note_read(const char *data_dir, struct import_note *note,
+                     struct errmsg *msg);
+/* Removes the record, and makes README.chorad describe the renamed database. */
+int import_note_end(const char *data_dir, struct errmsg *msg);
+/* Writes README.chorad. A failure only logs a warning. */
+void import_write_readme(const char *data_dir, const char *version,
+                         const struct snapshot_info *info);
+
+/* ---- classify.c ---- */
+
+/* Reads the index and the other metadata of a bbolt file. If that fails, zeroes `info`,
+ * leaves *is_empty unchanged and returns false. `is_empty` may be NULL. */
+bool etcd_file_read(const char *path, struct snapshot_info *info,
+                    bool *is_empty);
+
+/* ---- stale_database.c ---- */
+
+/* Renames the file `name` of the data directory to db.stale, and logs that. */
+int leftover_rename_to_stale(const char *data_dir, const char *name,
+                             struct errmsg *msg);
+
+#endif

@@ -1,0 +1,163 @@
+/* Decides that etcd's database is stale. For a command, it is stale as soon as the store
+ * has newer writes. A member renames it to db.stale only once etcd can no longer get those
+ * writes from the WAL. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+/* ---- in a member ---- */
+
+int leftover_rename_to_stale(const char *data_dir, const char *name,
+                             struct errmsg *msg)
+{
+    struct data_path from = data_path(data_dir, name);
+    struct data_path to = etcd_files_unused_path(data_dir, DATA_ETCD_DB_STALE);
+    int err = file_rename_durably(from.text, to.text, msg);
+
+    if (err == 0)
+        log_warn("renamed etcd's database, which is out of date; etcd can no "
+                 "longer start from it",
+                 LOG_STR("from", from.text), LOG_STR("path", to.text),
+                 LOG_STR("remedy",
+                         "take backups with `etcdctl snapshot save`; to return "
+                         "to etcd, use `chorad export`"));
+    return err;
+}
+
+static int remove_empty_leftover(const char *data_dir,
+                                 const struct leftover *db, struct errmsg *msg)
+{
+    struct data_path path = data_path(data_dir, db->name);
+
+    CHECK(db->is_empty); /* invariant 1 */
+    log_warn("removing an empty database that etcd or etcdutl has created",
+             LOG_STR("path", path.text),
+             LOG_STR("remedy", "on this directory, use chorad's commands, "
+                               "such as `chorad defrag`"));
+    return file_remove_durably(path.text, msg);
+}
+
+/* Returns whether etcd's database is to become db.stale. A file that has
+ * changed since the note was written is left for the next startup. The file
+ * also stays while there is a received snapshot at `wal_start`, because etcd
+ * can continue from that snapshot. */
+static bool is_due_for_rename(const char *data_dir, const struct leftover *db,
+                              uint64_t wal_start)
+{
+    return db->note.exists && !db->is_snapshot &&
+           (!db->is_readable || db->info.index == db->note.index) &&
+           db->note.index < wal_start &&
+           !etcd_files_has_received_at(data_dir, wal_start);
+}
+
+bool import_allows_older_etcd(const struct cluster *cluster)
+{
+    const char *text = cluster != NULL ? cluster_version(cluster) : NULL;
+    struct cluster_semver version;
+
+    return text == NULL || cluster_semver_read(text, &version) < 0 ||
+           cluster_semver_compare(version, (struct cluster_semver){3, 7, 0}) <
+               0;
+}
+
+/* The note is removed last, so the next call completes an interrupted one. */
+void import_retire(const char *data_dir, uint64_t wal_start)
+{
+    struct errmsg msg = {""};
+    struct leftover db;
+    int err = leftover_read(data_dir, &db, &msg);
+
+    if (err == 0 && db.is_empty) {
+        err = remove_empty_leftover(data_dir, &db, &msg);
+        /* The imported database may still be there, as db.frozen. */
+        if (err == 0)
+            err = leftover_read(data_dir, &db, &msg);
+    }
+    if (err == 0 && db.exists) {
+        if (!is_due_for_rename(data_dir, &db, wal_start))
+            return;
+        CHECK(!leftover_is_foreign(&db, 0)); /* invariant 2 */
+        CHECK(db.info.index < wal_start);    /* invariant 3 */
+        err = leftover_rename_to_stale(data_dir, db.name, &msg);
+    }
+    if (err == 0 && db.note.exists)
+        err = import_note_end(data_dir, &msg);
+    if (err < 0)
+        log_warn("failed to retire etcd's database",
+                 LOG_STR("error", msg.text));
+}
+
+/* ---- in a command ---- */
+
+/* Cuts the path of etcd's database, or of a received snapshot, down to its data
+ * directory. Returns false for any other path. */
+static bool cut_to_data_dir(char *path)
+{
+    static const char snap[] = "/" DATA_SNAP "/";
+    const char *name = strrchr(path, '/') + 1;
+    size_t dir_len = (size_t)(name - path);
+    enum etcd_file_kind kind = etcd_file_kind(name);
+
+    if (dir_len < strlen(snap) ||
+        memcmp(name - strlen(snap), snap, strlen(snap)) != 0)
+        return false;
+    if (kind == ETCD_FILE_OTHER || kind == ETCD_FILE_RECEIVED_RENAMED)
+        return false;
+    path[dir_len - strlen(snap)] = '\0';
+    return true;
+}
+
+/* Compares the applied indexes, because the store is the older database if etcd
+ * has run on the directory again. A store that cannot be opened, because it is
+ * in use or damaged, counts as newer. */
+static bool is_store_newer(const char *data_dir, const char *path)
+{
+    struct data_path kv = data_path(data_dir, DATA_STORE);
+    struct store_config config = {.dir = kv.text, .check_later = 1};
+    struct snapshot_info info;
+    struct store *store;
+    struct stat st;
+    uint64_t index;
+    uint64_t term;
+
+    if (stat(data_path(data_dir, DATA_STORE_FILE).text, &st) != 0 ||
+        st.st_size == 0 || !etcd_file_read(path, &info, NULL))
+        return false;
+    if (store_open(&config, &store, NULL) < 0)
+        return true;
+    store_consistent_index(store, &index, &term);
+    store_close(store);
+    return index > info.index;
+}
+
+/* After a rollback, the abandoned store can have the higher index. */
+static bool is_current_etcd_database(const char *data_dir, const char *path)
+{
+    return file_is_same(path, data_path(data_dir, DATA_ETCD_DB).text) &&
+           import_is_superseded(data_dir, NULL);
+}
+
+int etcd_file_check_current(const char *path, struct errmsg *msg)
+{
+    char *data_dir = realpath(path, NULL);
+    int err = 0;
+
+    if (data_dir != NULL && cut_to_data_dir(data_dir) &&
+        is_store_newer(data_dir, path) &&
+        !is_current_etcd_database(data_dir, path))
+        err = err_set(
+            msg, ERR_INVALID,
+            "%s is out of date: chorad keeps the current data in " DATA_STORE
+            ". Use a snapshot from `etcdctl "
+            "snapshot save`, or pass the data directory to `chorad "
+            "hashkv` or `chorad snapshot restore --skip-hash-check`. "
+            "To use the old file anyway, copy it elsewhere",
+            path);
+    free(data_dir);
+    return err;
+}
