@@ -21,13 +21,6 @@
 /* The elections that may have followed the source, if the clock is of no use. */
 #define LATER_ELECTIONS 1000
 
-/* A restore writes a snapshot record in term 1, and a leader's term is at least 2. */
-static bool is_unused_restore(const struct wal_contents *log)
-{
-    return log->snapshot.index > 0 &&
-           wal_contents_term(log, wal_contents_last(log)) == 1;
-}
-
 /* Returns the highest term that the data is known to have had. */
 static uint64_t known_term(const struct boot *boot)
 {
@@ -45,7 +38,7 @@ uint64_t boot_first_term(const struct boot *boot, enum startup_action action)
     uint64_t known;
 
     if (action != ACTION_FORCE && action != ACTION_RECOVER &&
-        !is_unused_restore(&boot->log))
+        !boot_wal_is_restored(boot))
         return 0;
     known = known_term(boot);
     /* A term from a clock that is centuries ahead would not be valid. */

@@ -107,56 +107,6 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
     return note_damage(boot, STORE_UNUSABLE, err, msg);
 }
 
-/* ---- a restored store beside another WAL ---- */
-
-/* Sets *id to the WAL's cluster id if a restore has written that WAL and no
- * leader has used it, and otherwise to 0. Fails only with ERR_IO. */
-static int read_restored_cluster(const char *wal_dir, uint64_t *id,
-                                 struct errmsg *msg)
-{
-    struct wal_contents log = {0};
-    int err =
-        wal_read(wal_dir, &(struct wal_options){.tail_only = true}, &log, msg);
-
-    *id = 0;
-    if (err < 0)
-        return err == ERR_IO ? err : 0;
-    if (log.hard_state.term == 1 && log.snapshot.index > 0)
-        *id = log.metadata.cluster_id;
-    wal_contents_close(&log);
-    return 0;
-}
-
-/* Sets WAL_FOREIGN if --wal-dir does not belong to a restored data directory.
- * `marked` means that chorad has marked the store as restored. A restore by
- * etcd or an older release can be recognized only by the WAL that it left in
- * the data directory. */
-static int inspect_restore(struct boot *boot, bool marked, struct errmsg *msg)
-{
-    const struct startup *startup = boot->startup;
-    uint64_t inner_id;
-    uint64_t outer_id;
-    int err;
-
-    if (startup->config->wal_dir == NULL)
-        return 0;
-    err = read_restored_cluster(
-        data_path(startup->config->data_dir, DATA_WAL).text, &inner_id, msg);
-    if (err < 0 || (!marked && inner_id == 0))
-        return err;
-    err = read_restored_cluster(startup->wal_dir, &outer_id, msg);
-    if (err < 0 || (outer_id != 0 && (inner_id == 0 || inner_id == outer_id)))
-        return err;
-    startup_set(&boot->facts, WAL_FOREIGN);
-    (void)err_set(
-        &boot->cause, ERR_INVALID,
-        "%s has been restored, but --wal-dir %s does not hold the WAL "
-        "of that restore: correct --wal-dir, or empty both "
-        "directories and restore again with it",
-        startup->config->data_dir, startup->wal_dir);
-    return 0;
-}
-
 /* ---- the WAL ---- */
 
 bool boot_log_is_empty(const struct boot *boot)
@@ -397,13 +347,11 @@ int boot_inspect(struct boot *boot, struct errmsg *msg)
     /* Without a store, inspect_store may import etcd's database, and the import
      * must not read the members from a WAL of another cluster. */
     if (err == 0 && !file_exists(kv_dir.text))
-        err = inspect_restore(boot, false, msg);
+        err = boot_inspect_restore(boot, false, msg);
     if (err == 0 && !startup_is(&boot->facts, WAL_FOREIGN))
         err = inspect_store(boot, kv_dir.text, msg);
-    /* A restore writes term 1, and a leader's term is at least 2. A store at
-     * term 1 may therefore be restored and not yet used. */
-    if (err == 0 && boot->applied_term == 1)
-        err = inspect_restore(boot, marked, msg);
+    if (err == 0 && boot_store_may_be_restored(boot))
+        err = boot_inspect_restore(boot, marked, msg);
     if (err < 0 || startup_is(&boot->facts, WAL_FOREIGN))
         return err;
     err = note_damage(boot, WAL_DAMAGED, inspect_wal(boot, msg), msg);

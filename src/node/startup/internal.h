@@ -80,7 +80,7 @@ struct boot {
     bool empty_store; /* it has opened, and has applied nothing */
     bool new_store;   /* it is empty, because the previous one is gone */
     bool store_has_no_keys;
-    bool is_snap_removed;       /* by someone else; see snap_dir.c */
+    bool is_snap_removed;       /* by someone else; see snap_dir_find */
     struct identity store_copy; /* zeroed if the store has none */
     struct identity identity;   /* the WAL's, or else that copy */
     struct cluster_start saved; /* the content of rejoin.pending */
@@ -102,6 +102,16 @@ void boot_advise(struct boot *boot, int err, struct errmsg *msg);
 /* Whether the member's data directory may hold anything of value. */
 bool boot_has_data(const struct boot *boot);
 bool boot_log_is_empty(const struct boot *boot);
+
+/* ---- restored.c ---- */
+
+bool boot_store_may_be_restored(const struct boot *boot);
+bool boot_is_first_after_restore(const struct boot *boot);
+/* Whether a restore has written the WAL, and no leader has added to it. */
+bool boot_wal_is_restored(const struct boot *boot);
+/* Sets WAL_FOREIGN if --wal-dir does not belong to a restored data directory. `marked`
+ * means that chorad has marked the store as restored. */
+int boot_inspect_restore(struct boot *boot, bool marked, struct errmsg *msg);
 
 /* ---- first_term.c ---- */
 

@@ -262,13 +262,6 @@ static int read_initial_cluster(struct boot *boot, struct errmsg *msg)
     return required ? err : 0;
 }
 
-/* A restored store has term 1, and its copy of the identity has no entries yet. */
-static bool is_first_after_restore(const struct boot *boot)
-{
-    return boot->applied_term == 1 && boot->store_copy.n == 0 &&
-           startup_is(&boot->facts, STORE_SOUND);
-}
-
 int startup_run(struct startup *startup, struct cluster_start *start,
                 struct errmsg *msg)
 {
@@ -286,7 +279,7 @@ int startup_run(struct startup *startup, struct cluster_start *start,
     if (err == 0)
         err = boot_inspect(&boot, msg);
     boot_advise(&boot, err, msg);
-    if (err == 0 && is_first_after_restore(&boot))
+    if (err == 0 && boot_is_first_after_restore(&boot))
         err = quota_admit_restored(startup->domain, config->data_dir, msg);
     boot.fingerprint = disk_fingerprint(startup);
     if (err == 0)

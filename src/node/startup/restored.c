@@ -1,0 +1,80 @@
+/* Recognizes a restored data directory. Its signs end at different moments:
+ *
+ *   the store's copy of the identity has no entries   at the first startup
+ *   the WAL's hard state has term 1                   at the first election
+ *   the WAL ends in a snapshot record of term 1       with the first leader's entry
+ *   the store's last entry has term 1                 when that entry is flushed
+ *
+ * The files member/restored and member/source-term only carry a number each, for
+ * node/quota.h and for first_term.c. */
+#include "internal.h"
+
+#include "chorad/data_dir.h"
+
+/* A founding writes this term too. A leader's term is higher. */
+#define RESTORE_TERM 1
+
+bool boot_store_may_be_restored(const struct boot *boot)
+{
+    return boot->applied_term == RESTORE_TERM;
+}
+
+bool boot_is_first_after_restore(const struct boot *boot)
+{
+    return boot_store_may_be_restored(boot) && boot->store_copy.n == 0 &&
+           startup_is(&boot->facts, STORE_SOUND);
+}
+
+bool boot_wal_is_restored(const struct boot *boot)
+{
+    const struct wal_contents *log = &boot->log;
+
+    return log->snapshot.index > 0 &&
+           wal_contents_term(log, wal_contents_last(log)) == RESTORE_TERM;
+}
+
+/* Sets *id to the WAL's cluster id if a restore has written that WAL and no
+ * leader has used it, and otherwise to 0. Fails only with ERR_IO. */
+static int read_restored_cluster(const char *wal_dir, uint64_t *id,
+                                 struct errmsg *msg)
+{
+    struct wal_contents log = {0};
+    int err =
+        wal_read(wal_dir, &(struct wal_options){.tail_only = true}, &log, msg);
+
+    *id = 0;
+    if (err < 0)
+        return err == ERR_IO ? err : 0;
+    if (log.hard_state.term == RESTORE_TERM && log.snapshot.index > 0)
+        *id = log.metadata.cluster_id;
+    wal_contents_close(&log);
+    return 0;
+}
+
+/* A restore by etcd or an older release can be recognized only by the WAL that
+ * it left in the data directory. */
+int boot_inspect_restore(struct boot *boot, bool marked, struct errmsg *msg)
+{
+    const struct startup *startup = boot->startup;
+    uint64_t inner_id;
+    uint64_t outer_id;
+    int err;
+
+    if (startup->config->wal_dir == NULL)
+        return 0;
+    err = read_restored_cluster(
+        data_path(startup->config->data_dir, DATA_WAL).text, &inner_id, msg);
+    if (err < 0 || (!marked && inner_id == 0))
+        return err;
+    err = read_restored_cluster(startup->wal_dir, &outer_id, msg);
+    if (err < 0 || (outer_id != 0 && (inner_id == 0 || inner_id == outer_id)))
+        return err;
+    startup_set(&boot->facts, WAL_FOREIGN);
+    (void)err_set(
+        &boot->cause, ERR_INVALID,
+        "%s has been restored, but --wal-dir %s does not hold the WAL "
+        "of that restore: correct --wal-dir, or empty both "
+        "directories and restore again with it",
+        startup->config->data_dir, startup->wal_dir);
+    return 0;
+}
