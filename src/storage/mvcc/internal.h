@@ -6,6 +6,7 @@
 #include "chorad/mvcc.h"
 #include "crc_list.h"
 #include "index.h"
+#include "page_counts.h"
 #include "tail.h"
 #include <pthread.h>
 #include <stdatomic.h>
@@ -98,6 +99,7 @@ struct mvcc {
     pthread_mutex_t pin_lock;
     struct list pins;
 
+    struct page_counts page_counts;
     struct checkpoint checkpoint;
 };
 

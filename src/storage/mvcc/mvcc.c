@@ -53,6 +53,7 @@ static struct mvcc *new_mvcc(struct store *store,
     pthread_mutex_init(&mvcc->hash_lock, NULL);
     pthread_mutex_init(&mvcc->pin_lock, NULL);
     list_init(&mvcc->pins);
+    page_counts_init(&mvcc->page_counts);
     index_init(&mvcc->index);
     return mvcc;
 }
@@ -67,6 +68,7 @@ static void free_mvcc(struct mvcc *mvcc)
         index_close(&mvcc->index);
     tail_close(&mvcc->tail);
     crc_list_clear(&mvcc->listed);
+    page_counts_close(&mvcc->page_counts);
     free(mvcc->txn.changes);
     free(mvcc->checkpoint.dir);
     free(mvcc->checkpoint.path);

@@ -246,7 +246,10 @@ struct walk {
     int64_t count;
     size_t whole; /* bytes of records that may still be read */
     enum mvcc_want want;
-    bool counted; /* count_at_once has set `count` */
+    /* For page_counts.h. `list.rev` is 0 unless the count needs them. */
+    struct paged_list list;
+    struct buf last_key; /* the one that has reached the limit */
+    bool counted;        /* `count` is known without a scan */
     bool resumed;
     bool done;
     size_t n_hits;
@@ -265,6 +268,8 @@ static void add_hit(struct walk *walk, const struct index_cursor *cursor,
     index_key(cursor, &reader->keys);
     hit->key_len = reader->keys.len - hit->key_at;
     walk->left--;
+    if (walk->left == 0 && walk->list.rev != 0)
+        index_key(cursor, &walk->last_key);
     walk->n_read += hit->read;
 }
 
@@ -314,6 +319,21 @@ static bool count_at_once(struct walk *walk)
     for (size_t i = newer; i < mvcc->tail.len; i++)
         walk->count -= change_since(walk, tail_at(&mvcc->tail, i));
     return true;
+}
+
+/* Takes the count from the list's previous page. Only a complete count of a
+ * committed revision can be shared. Needs the lock. */
+static bool count_from_last_page(struct walk *walk)
+{
+    struct mvcc *mvcc = walk->reader->mvcc;
+
+    if (walk->enough != INT64_MAX || walk->changes != 0 ||
+        walk->rev > mvcc_revision(mvcc))
+        return false;
+    walk->list =
+        (struct paged_list){walk->rev, atomic_load(&mvcc->swaps), walk->end};
+    return page_counts_find(&mvcc->page_counts, &walk->list, walk->key,
+                            &walk->count);
 }
 
 /* Returns true if nothing has changed since the walk's revision. Keys that the
@@ -432,7 +452,7 @@ static int walk_chunk(struct walk *walk, struct visitor visitor)
     }
     /* If only a few keys must be counted, scanning them is faster. */
     if (!walk->resumed && walk->enough > CHUNK_HITS)
-        walk->counted = count_at_once(walk);
+        walk->counted = count_at_once(walk) || count_from_last_page(walk);
     collect(walk);
     pthread_rwlock_unlock(&mvcc->lock);
     err = spend_keys(reader, chunk_cost(walk));
@@ -467,6 +487,11 @@ int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
         err = walk_chunk(&walk, visitor);
         fiber_spend(walk.n_seen + walk.n_read);
     }
+    if (err == 0 && walk.last_key.len > 0)
+        page_counts_add(&reader->mvcc->page_counts, &walk.list,
+                        bytes_of(walk.last_key.data, walk.last_key.len),
+                        walk.count - range->limit);
+    buf_close(&walk.last_key);
     *count = walk.count;
     return err;
 }
