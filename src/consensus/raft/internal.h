@@ -123,6 +123,8 @@ void core_reduce_uncommitted(struct raft *r, uint64_t size);
 
 /* replicate.c */
 void core_bcast_append(struct raft *r);
+/* Returns the commit index that a leader's messages carry. */
+uint64_t core_announced_commit(const struct raft *r);
 void core_bcast_heartbeat(struct raft *r);
 /* Sends the member its next append, or a snapshot if the entries are compacted. Sends
  * an empty append only with `if_empty`. Returns true if it sent a message. */

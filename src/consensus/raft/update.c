@@ -282,8 +282,11 @@ static void deliver_responses(struct raft *r, struct raft_append *append)
 void raft_append_done(struct raft *r, struct raft_append *append)
 {
     CHECK(r->config.async_storage);
+    uint64_t announced = core_announced_commit(r);
     if (r->log.done_commit < append->hard_state.commit)
         r->log.done_commit = append->hard_state.commit;
+    if (r->role == RAFT_LEADER && core_announced_commit(r) > announced)
+        core_bcast_append(r);
     deliver_responses(r, append);
     recycle(r, append);
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -42,10 +43,14 @@ func connect(t *testing.T, s *harness.Server) member {
 	return member{s, client, status.Header.MemberId}
 }
 
-func startPair(t *testing.T, asksLeader bool) pair {
+func startPair(t *testing.T, asksLeader bool, latency time.Duration) pair {
 	binary := harness.Chorad(t)
 	// The strict check would delay every change by five seconds.
-	c := harness.StartCluster(t, harness.Options{Args: []string{"--strict-reconfig-check=false"}}, binary, binary)
+	c := harness.NewCluster(t, harness.Options{Args: []string{"--strict-reconfig-check=false"}}, binary, binary)
+	if latency > 0 {
+		c.ProxyPeers(latency)
+	}
+	harness.Must(t, c.Run())
 	p := pair{c, t, connect(t, c.Members[0]), connect(t, c.Members[1])}
 	status, err := p.asked.Status(patient(t), p.asked.server.Endpoint)
 	harness.Must(t, err)
@@ -112,7 +117,7 @@ func TestMembershipChangeSurvivesKill(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			p := startPair(t, c.asksLeader)
+			p := startPair(t, c.asksLeader, 0)
 			want := describe(c.change(p))
 			p.asked.server.Kill()
 			p.Kill()
@@ -131,6 +136,24 @@ func TestMembershipChangeSurvivesKill(t *testing.T) {
 				_, err = p.asked.Put(patient(t), "key", "value")
 				harness.Must(t, err)
 			}
+		})
+	}
+}
+
+// With this latency, the kill overtakes a commit that the removed member sends with its response.
+func TestOwnRemovalSurvivesKillOfTheOtherMember(t *testing.T) {
+	t.Parallel()
+	for _, asksLeader := range []bool{true, false} {
+		t.Run(fmt.Sprint("leader ", asksLeader), func(t *testing.T) {
+			t.Parallel()
+			p := startPair(t, asksLeader, 100*time.Millisecond)
+			_, err := p.asked.MemberRemove(patient(t), p.asked.id)
+			harness.Must(t, err)
+			p.Kill()
+
+			harness.Must(t, p.other.server.Run())
+			_, err = p.other.Put(patient(t), "key", "value")
+			harness.Must(t, err)
 		})
 	}
 }

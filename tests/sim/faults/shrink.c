@@ -71,8 +71,8 @@ static void send_removal(void *arg)
     node_change_members(r->asked->node, &r->change);
 }
 
-/* Returns right after the event in which the member responds. */
-static void request_removal(struct life *asked, const struct member *leaving)
+/* Returns right after the event in which the member responds; true if it reports success. */
+static bool request_removal(struct life *asked, const struct member *leaving)
 {
     struct removal *r = mem_zalloc(sizeof(*r));
 
@@ -83,27 +83,30 @@ static void request_removal(struct life *asked, const struct member *leaving)
     sim_at(SIM_US, asked, send_removal, r);
     while (!r->has_response && !asked->dead && sim_step())
         continue;
+    return r->has_response && r->change.err == 0;
 }
 
 /* The strict check refuses a removal for some seconds after a restart. A member that
- * removes itself may also exit without a response. */
-static void remove_with_retries(struct member *asked,
+ * removes itself may also exit without a response; the result is then false. */
+static bool remove_with_retries(struct member *asked,
                                 const struct member *leaving)
 {
     uint64_t end_ns = sim.now_ns + REMOVAL_NS;
+    bool is_acknowledged = false;
 
     while (!has_applied_removal(asked, leaving)) {
         SIM_RULE(sim.now_ns < end_ns, "%u cannot be removed", leaving->slot);
         run_until(sim.now_ns + sim_below(SIM_S));
         if (member_life(asked->slot) != NULL)
-            request_removal(asked->life, leaving);
+            is_acknowledged = request_removal(asked->life, leaving);
         else
             asked = any_remaining();
     }
+    return is_acknowledged;
 }
 
-/* The last member cannot commit the removal again without the removed one, so it must not
- * crash before it has applied it (docs/internals/consensus.md, "Membership changes"). */
+/* Without a response, the last member may lack the commit. It cannot commit the removal again
+ * on its own, so it must not crash yet (docs/internals/consensus.md, "Membership changes"). */
 static void await_last_member(const struct member *leaving)
 {
     const struct member *last = any_remaining();
@@ -139,8 +142,8 @@ static void shrink_by_one(void)
     sim_say("the operator removes %u through %u, while %u leads", leaving->slot,
             asked->slot, member_leader()->slot);
     leaving->removed = true;
-    remove_with_retries(asked, leaving);
-    if (member_count() == 1)
+    bool is_acknowledged = remove_with_retries(asked, leaving);
+    if (member_count() == 1 && !is_acknowledged)
         await_last_member(leaving);
     crash_most_members();
     ledger_await_write();
