@@ -1,11 +1,10 @@
 /* Keeps applying from outrunning the compactions near the quota.
  *
  * A member that catches up applies writes much faster than clients made them, while the
- * compactions between them take their usual time. It cannot always tell that it lags:
- * after a pause, the appends in its sockets look like new ones. The rule therefore depends
- * only on the store. While a compaction is unfinished, an entry waits if it would take the
- * pages in use beyond a limit. Without an unfinished compaction, the store holds no more
- * records than any other member's did at the same entry. */
+ * compactions between them take their usual time. While a compaction is unfinished, its
+ * next entry therefore waits if it would take the pages in use beyond a limit. Without an
+ * unfinished compaction, the store holds no more records than any other member's did at
+ * the same entry. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -54,6 +53,19 @@ static void on_compactions_ended(void *arg, int err)
     engine_retry_apply(arg);
 }
 
+/* A member that is current applies at the leader's pace, so a wait would only delay its
+ * clients. A serving member without a leader must be able to campaign. */
+static bool is_catching_up(const struct engine *engine)
+{
+    if (engine->role == RAFT_LEADER)
+        return false;
+    if (atomic_load(&engine->status.stage) != NODE_SERVING)
+        return true;
+    return engine->leader != RAFT_NONE &&
+           (!engine_is_fresh(engine) ||
+            atomic_load(&engine->status.availability) != NODE_AVAILABLE);
+}
+
 bool quota_may_apply(struct quota *quota, const struct raft_entry *entry)
 {
     struct engine *engine = quota->engine;
@@ -62,9 +74,7 @@ bool quota_may_apply(struct quota *quota, const struct raft_entry *entry)
         quota->waited_ms = 0;
         return true;
     }
-    /* A leader's own entries are new, and were checked when they were proposed. */
-    if ((engine->role == RAFT_LEADER && entry->term == engine->term) ||
-        quota->waited_ms >= SERVING_WAIT_MS)
+    if (!is_catching_up(engine) || quota->waited_ms >= SERVING_WAIT_MS)
         return true;
     mvcc_expedite_compactions(quota->domain->mvcc, on_compactions_ended,
                               engine);

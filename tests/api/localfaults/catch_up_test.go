@@ -6,6 +6,7 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -56,11 +57,14 @@ func TestCatchUpStaysWithinQuota(t *testing.T) {
 		"pause": func(t *testing.T, _ *harness.Cluster, leader member, slow *harness.Server) *harness.Server {
 			harness.Must(t, slow.Signal(syscall.SIGSTOP))
 			writeAndCompact(t, leader)
+			time.Sleep(400 * time.Millisecond) // Three heartbeat intervals count as a pause.
 			harness.Must(t, slow.Signal(syscall.SIGCONT))
 			return slow
 		},
 		"replay": func(t *testing.T, _ *harness.Cluster, leader member, slow *harness.Server) *harness.Server {
+			slow.Kill()
 			writeAndCompact(t, leader)
+			slow.Restart(t)
 			connect(t, slow).revision()
 			slow.Kill()
 			harness.Must(t, os.RemoveAll(slow.DataDir+"/member/kv"))

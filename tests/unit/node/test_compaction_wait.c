@@ -1,0 +1,86 @@
+/* Tests which members wait for a compaction while their store is almost full. */
+#include "node/quota.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define QUOTA_BYTES 1000
+
+/* The linker replaces the store and the clock with these functions. */
+#define WRAP(type, name, ...)                                                  \
+    type __wrap_##name(__VA_ARGS__);                                           \
+    type __wrap_##name(__VA_ARGS__)
+
+WRAP(bool, mvcc_is_compacting, const struct mvcc *mvcc)
+{
+    (void)mvcc;
+    return true;
+}
+
+WRAP(void, mvcc_expedite_compactions, struct mvcc *mvcc,
+     void (*done)(void *arg, int err), void *arg)
+{
+    (void)mvcc;
+    (void)done;
+    (void)arg;
+}
+
+WRAP(struct store_size, store_size, const struct store *store)
+{
+    (void)store;
+    return (struct store_size){.in_use = QUOTA_BYTES - 10};
+}
+
+WRAP(uint64_t, store_pending_bytes, const struct store *store)
+{
+    (void)store;
+    return 0;
+}
+
+WRAP(uint64_t, clock_mono_ns, void)
+{
+    return 0;
+}
+
+static bool waits(struct engine *engine)
+{
+    struct domain domain = {.quota_bytes = QUOTA_BYTES};
+    struct quota quota = {.engine = engine, .domain = &domain};
+
+    return !quota_may_apply(&quota, &(struct raft_entry){.term = 2, .len = 9});
+}
+
+static void only_a_member_that_catches_up_waits(void **state)
+{
+    static struct engine engine = {
+        .role = RAFT_FOLLOWER, .leader = 2, .term = 3};
+
+    (void)state;
+    assert_true(waits(&engine));
+    engine.status.stage = NODE_SERVING;
+    assert_false(waits(&engine));
+
+    engine.status.availability = NODE_BEHIND;
+    assert_true(waits(&engine));
+    engine.status.availability = NODE_AVAILABLE;
+    engine.freshness.gaps++;
+    assert_true(waits(&engine));
+
+    /* It must be able to campaign, and then to serve. */
+    engine.leader = RAFT_NONE;
+    assert_false(waits(&engine));
+    engine.leader = 1;
+    engine.role = RAFT_LEADER;
+    assert_false(waits(&engine));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_member_that_catches_up_waits),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
