@@ -1,5 +1,5 @@
-/* Decides whether two members belong to the same history. Only
- * identity_read_file and identity_write_file do I/O.
+/* Decides whether two members belong to the same history. Only the functions
+ * that take a directory do I/O.
  *
  * Member and cluster ids are derived from flags, so a member that lost its data, or a
  * cluster that was founded again, has the same ids as before. Raft would count its
@@ -43,16 +43,17 @@
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
  * first=1, forced-history=1, maybe-copy=1, alone=1, lost=1, unchecked=1 and removed=1 are
  * present only while they are set, and so are parent, parent-index, backup-url, backup-history and
- * backup-encrypted=1. The file never has the field new=1.
+ * backup-encrypted=1. The file never has the field new=1, and only the file has saves.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
- * the WAL is on another volume, and replaces a missing file. A restore writes one without
- * entries there. */
+ * the WAL is on another volume, and replaces a missing or older file. A restore writes one
+ * without entries there. */
 #ifndef CHORAD_IDENTITY_H
 #define CHORAD_IDENTITY_H
 
 #include "chorad/base/err.h"
 #include "chorad/base/mem.h"
+#include "chorad/data_dir.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -90,9 +91,10 @@ struct identity {
     bool wal_lost; /* the WAL lacks something that this member acknowledged */
     /* No store showed how far the WAL must reach, and no leader has completed it since. */
     bool wal_unchecked;
-    bool is_new;  /* the Raft log has no entry from a leader */
-    bool removed; /* this member has been removed from this history */
-    size_t n;
+    bool is_new;    /* the Raft log has no entry from a leader */
+    bool removed;   /* this member has been removed from this history */
+    uint64_t saves; /* orders two files with the same directory id */
+    size_t n;       /* the first entry is the owner's */
     struct identity_entry entries[IDENTITY_MEMBERS_MAX];
 };
 
@@ -154,5 +156,12 @@ int identity_write_file(const char *dir, const struct identity *identity,
  * damaged or belongs to another member. *out is zeroed after any error. */
 int identity_read_file(const char *wal_dir, uint64_t member,
                        struct identity *out, struct errmsg *msg);
+
+/* Sets *dir to the directory with the current identity file of `member`, whose WAL is in
+ * `wal_dir`. That is `wal_dir`, unless its file is missing or older than one in the data
+ * directory, or `member` is 0. ERR_IO. ERR_INVALID if the file is missing and the store is
+ * another member's. */
+int identity_locate(const char *data_dir, const char *wal_dir, uint64_t member,
+                    struct data_path *dir, struct errmsg *msg);
 
 #endif

@@ -91,9 +91,9 @@ void standing_note_message(struct standing *standing,
 
 /* Returns whether the WAL has entries, but only those that name the founders. */
 bool standing_wal_names_only_founders(const struct wal_contents *log);
-/* Returns whether the member has no keys, and no entries but those. */
-bool standing_log_is_unused(const struct standing *standing);
-/* The same, and the member has not learned a history id either. */
+/* Returns whether the member has no keys, no entries but those, and no restored data. */
+bool standing_knows_no_cluster(const struct standing *standing);
+/* Returns whether it has no keys, no entries but those, and no history id. */
 bool standing_has_no_data(const struct standing *standing);
 
 /* ---- identity_file.c ---- */
@@ -117,8 +117,7 @@ void standing_note_backup(struct standing *standing, uint64_t url_sum,
 
 /* Removes the file. A new WAL must not inherit the identity of a lost one. */
 int standing_drop_identity(const char *dir, struct errmsg *msg);
-/* If the file is missing, as after a move of only the WAL's segments, restores it from the
- * data directory. Returns 0 if that has none for this member either. */
+/* Copies the file that identity_locate finds into the WAL directory, if it is elsewhere. */
 int standing_restore_identity(const struct node_config *config,
                               uint64_t member_id, struct errmsg *msg);
 int standing_mark_wal_lost(const struct node_config *config, uint64_t member_id,

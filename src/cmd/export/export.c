@@ -172,12 +172,16 @@ static int write_exported_log(struct export *e, uint64_t applied)
  * member if chorad takes the directory over again. */
 static int export_identity(struct export *e)
 {
-    struct data_path from = data_path(e->place.wal_dir, DATA_NAME_IDENTITY);
+    struct data_path from;
     struct data_path to =
         data_path(e->options->to, DATA_NEW_WAL "/" DATA_NAME_IDENTITY);
     struct buf text = {0};
-    int err = file_read(from.text, IDENTITY_TEXT_MAX, &text, e->msg);
+    int err = identity_locate(e->place.data_dir, e->place.wal_dir,
+                              e->log.metadata.node_id, &from, e->msg);
 
+    if (err == 0)
+        err = file_read(data_path(from.text, DATA_NAME_IDENTITY).text,
+                        IDENTITY_TEXT_MAX, &text, e->msg);
     if (err == 0)
         err = file_write_atomic(to.text, text.data, text.len, 0600, e->msg);
     else if (err == ERR_NOTFOUND)

@@ -130,9 +130,13 @@ static void inspect_log(struct check *c, struct recovery_report *report)
 static void inspect_identity(struct check *c, struct recovery_report *report)
 {
     struct errmsg msg = {""};
-    int err = identity_read_file(c->place.wal_dir, report->member_id,
-                                 &report->identity, &msg);
+    struct data_path dir;
+    int err = identity_locate(c->place.data_dir, c->place.wal_dir,
+                              report->member_id, &dir, &msg);
 
+    if (err == 0)
+        err = identity_read_file(dir.text, report->member_id, &report->identity,
+                                 &msg);
     if (err < 0 && err != ERR_NOTFOUND)
         check_found(c, "%s", msg.text);
 }

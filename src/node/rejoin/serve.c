@@ -141,7 +141,7 @@ static void serve_offer(const struct rejoin *rejoin,
     } else if (!members->config->auto_rejoin) {
         rejoin_respond(request, CLUSTER_OFFER_DISABLED,
                        "--auto-rejoin is not set");
-    } else if (standing_log_is_unused(members->standing) || rejoin->active) {
+    } else if (standing_knows_no_cluster(members->standing) || rejoin->active) {
         rejoin_respond(request, CLUSTER_OFFER_UNKNOWN,
                        "this member has not joined a cluster yet");
     } else if (has_other_history(members, joiner.peer_urls, caller)) {

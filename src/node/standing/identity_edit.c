@@ -5,6 +5,8 @@
 #include "chorad/base/log.h"
 #include "chorad/data_dir.h"
 
+#include <string.h>
+
 static struct data_path identity_dir(const struct node_config *config)
 {
     return data_wal_path(config->data_dir, config->wal_dir);
@@ -22,34 +24,22 @@ int standing_write_identity(const struct node_config *config,
     return err;
 }
 
-/* The store's copy comes first, because a file in the default WAL directory may
- * be left from an earlier move. A restored or lost store has no copy. */
 int standing_restore_identity(const struct node_config *config,
                               uint64_t member_id, struct errmsg *msg)
 {
-    static const char *const sources[] = {DATA_STORE, DATA_WAL};
     struct data_path wal_dir = identity_dir(config);
-    struct data_path path = data_path(wal_dir.text, DATA_NAME_IDENTITY);
-    bool exists;
-    int err = file_check_exists(path.text, &exists, msg);
+    struct data_path source;
+    struct identity identity;
+    int err = identity_locate(config->data_dir, wal_dir.text, member_id,
+                              &source, msg);
 
-    if (err < 0 || exists)
+    if (err < 0 || strcmp(source.text, wal_dir.text) == 0)
         return err;
-    for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++) {
-        struct data_path dir = data_path(config->data_dir, sources[i]);
-        struct identity identity;
-
-        err = identity_read_file(dir.text, member_id, &identity, msg);
-        if (err == ERR_NOTFOUND || err == ERR_CORRUPT)
-            continue;
-        if (err < 0)
-            return err;
-        log_warn("the WAL directory has no identity file; restoring it from "
-                 "the data directory",
-                 LOG_STR("path", path.text), LOG_STR("source", dir.text));
-        return identity_write_file(wal_dir.text, &identity, msg);
-    }
-    return 0;
+    log_warn("the identity file in the WAL directory is missing or outdated; "
+             "restoring it from the data directory",
+             LOG_STR("wal-dir", wal_dir.text), LOG_STR("source", source.text));
+    err = identity_read_file(source.text, member_id, &identity, msg);
+    return err < 0 ? err : identity_write_file(wal_dir.text, &identity, msg);
 }
 
 int standing_drop_identity(const char *dir, struct errmsg *msg)
@@ -67,6 +57,7 @@ int standing_mark_wal_lost(const struct node_config *config, uint64_t member_id,
                                  &identity, msg);
 
     identity.wal_lost = true;
+    identity.saves++;
     return err < 0 ? err : standing_write_identity(config, &identity, msg);
 }
 

@@ -16,6 +16,7 @@ int standing_save_identity(struct standing *standing, struct errmsg *msg)
     int err;
 
     CHECK(!standing->saving_identity);
+    standing->identity.saves++;
     err = standing_write_identity(standing->config, &standing->identity, msg);
     if (err == 0) {
         standing->saved_identity = standing->identity;
@@ -62,6 +63,7 @@ void standing_save_identity_later(struct standing *standing)
     if (!standing->identity_changed || standing->saving_identity ||
         standing->engine->stopping)
         return;
+    standing->identity.saves++;
     save = mem_alloc(sizeof(*save));
     *save = (struct identity_save){
         .work = {run_identity_save, end_identity_save, NODE_QUEUE_CLEANUP},

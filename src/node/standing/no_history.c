@@ -5,7 +5,7 @@
  *                           founder  joiner  restored  imported  result
  *   no entry from a leader     x       x        x                peers defer it
  *   WAL names only founders    x                                 WAL_UNUSED at startup
- *   log is unused              x       1                         it offers no rejoin
+ *   knows no cluster           x       1                         it offers no rejoin
  *   has no data                2      1,2                        WAL_UNUSED while it runs
  *   has no history             x       x                  2      it may be replaced
  *
@@ -13,7 +13,7 @@
  *   2  Until it learns a history id.
  *
  * A founding and a restore write term 1, and a leader's term is at least 2. In
- * the last three rules, a restored snapshot at revision 1 counts as a founding. */
+ * the last two rules, a restored snapshot at revision 1 counts as a founding. */
 #include "internal.h"
 
 bool standing_has_entry_from_leader(const struct standing *standing)
@@ -30,7 +30,7 @@ bool standing_wal_names_only_founders(const struct wal_contents *log)
            log->entries[log->entry_count - 1].term <= 1;
 }
 
-bool standing_log_is_unused(const struct standing *standing)
+static bool is_log_unused(const struct standing *standing)
 {
     const struct engine *engine = standing->engine;
 
@@ -39,9 +39,16 @@ bool standing_log_is_unused(const struct standing *standing)
            mvcc_revision(standing->domain->mvcc) == 1;
 }
 
+/* Only a leader sets the cluster version, so one without keys comes from a snapshot. */
+bool standing_knows_no_cluster(const struct standing *standing)
+{
+    return is_log_unused(standing) &&
+           cluster_version(standing->domain->cluster) == NULL;
+}
+
 bool standing_has_no_data(const struct standing *standing)
 {
-    return standing->identity.history == 0 && standing_log_is_unused(standing);
+    return standing->identity.history == 0 && is_log_unused(standing);
 }
 
 bool standing_has_no_history(const struct standing *standing)
@@ -49,6 +56,6 @@ bool standing_has_no_history(const struct standing *standing)
     const struct identity *identity = &standing->identity;
 
     return raft_last_index(standing->engine->raft) == 0 ||
-           standing_log_is_unused(standing) ||
+           is_log_unused(standing) ||
            (identity->history == 0 && identity->origin == 0);
 }

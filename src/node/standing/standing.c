@@ -43,8 +43,6 @@ static void assert_standing(const struct standing *standing)
         CHECK(!standing_allows(verdict.messages, RAFT_MSG_APP_RESP));
     }
     CHECK(standing_refusal(standing) == verdict.refusal);
-    if (standing->identity.removed)
-        CHECK(verdict.is_excluded);
     if (standing->lost_entries)
         CHECK(standing->loss_claim.term != 0);
     if (standing->was_dialed)

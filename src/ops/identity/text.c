@@ -52,6 +52,8 @@ void identity_format_file(const struct identity *identity, struct buf *out)
     buf_printf(&body, "forced=%d ", identity->forced);
     if (identity->was_alone)
         buf_printf(&body, "alone=1 ");
+    if (identity->saves != 0)
+        buf_printf(&body, "saves=%" PRIx64 " ", identity->saves);
     identity_format(&stored, &body);
     buf_printf(&body, " ");
     checked_text_format(FILE_VERSION, bytes_of(body.data, body.len), out);
@@ -130,6 +132,7 @@ static int parse_identity_field(struct bytes field, struct identity *out)
                        : name_is(name, "backup-history") ? &out->backup_history
                        : name_is(name, "revision")       ? &out->revision
                        : name_is(name, "unapplied")      ? &out->unapplied
+                       : name_is(name, "saves")          ? &out->saves
                                                          : NULL;
 
     if (flag != NULL)

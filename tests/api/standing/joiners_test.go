@@ -96,3 +96,15 @@ func TestEmptyMembersJoinRestoredMember(t *testing.T) {
 		})
 	}
 }
+
+func TestEmptyMembersJoinRestoredMemberWithoutKeys(t *testing.T) {
+	t.Parallel()
+	source := harness.Start(t, harness.Options{})
+	source.Etcdctl("role", "add", "saved").Expect(t, 0, "")
+	path := filepath.Join(harness.TempDir(t), "snapshot.db")
+	source.Etcdctl("snapshot", "save", path).Expect(t, 0, "")
+	cluster := harness.NewCluster(t, harness.Options{Args: []string{"--auto-rejoin"}}, "", "", "")
+	restore(t, harness.Chorad(t), path, cluster.Members[0])
+	joinFirstMember(t, cluster)
+	cluster.Members[2].Etcdctl("role", "list").Expect(t, 0, "saved")
+}

@@ -3,6 +3,7 @@ package standing
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -67,4 +68,49 @@ func TestOutdatedWALSegmentsGetNoIdentity(t *testing.T) {
 	}
 	harness.Must(t, s.Run())
 	requireKey(t, s, "later")
+}
+
+func TestWALSegmentsOfAnotherMemberAreRefused(t *testing.T) {
+	t.Parallel()
+	cluster := harness.StartCluster(t, harness.Options{}, "", "", "")
+	s, other := cluster.Members[0], cluster.Members[1]
+	s.Shutdown(t)
+	put(t, other, "later")
+	other.Shutdown(t)
+
+	wrong := transferSegments(t, "cp", defaultWAL(other))
+	harness.Run(t, s.Binary, append(s.Flags(), "--wal-dir", wrong)...).Expect(t, 1, "identity is missing")
+	harness.Must(t, s.Run())
+	requireKey(t, s, "later")
+}
+
+func historyIn(t *testing.T, dir string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(dir, "identity"))
+	harness.Must(t, err)
+	return regexp.MustCompile(` history=\w+`).FindString(string(text))
+}
+
+// The first move leaves an identity file behind, which --force-new-cluster makes outdated.
+func TestWALSegmentsThatReturnKeepTheNewerIdentity(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{})
+	s.Shutdown(t)
+	wal := transferSegments(t, "mv", defaultWAL(s))
+	s.SetArgs("--wal-dir", wal, "--force-new-cluster")
+	harness.Must(t, s.Run())
+	s.Shutdown(t)
+	want := historyIn(t, wal)
+	harness.Run(t, "sh", "-c", `mv "$0"/*.wal "$1"`, wal, defaultWAL(s)).Expect(t, 0, "")
+
+	harness.Run(t, s.Binary, "recover", "inspect", "--data-dir", s.DataDir).Expect(t, 0, want)
+	exported := filepath.Join(harness.TempDir(t), "etcd")
+	harness.Run(t, s.Binary, "export", "--data-dir", s.DataDir, "--to", exported).Expect(t, 0, "")
+	s.SetArgs()
+	harness.Must(t, s.Run())
+	for _, dir := range []string{defaultWAL(s), filepath.Join(exported, "member/wal")} {
+		if got := historyIn(t, dir); got != want {
+			t.Errorf("the identity in %s has%s, want%s", dir, got, want)
+		}
+	}
 }
