@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -25,6 +24,7 @@ type member struct {
 type pair struct {
 	*harness.Cluster
 	t            *testing.T
+	links        *harness.Links
 	asked, other member
 }
 
@@ -43,15 +43,13 @@ func connect(t *testing.T, s *harness.Server) member {
 	return member{s, client, status.Header.MemberId}
 }
 
-func startPair(t *testing.T, asksLeader bool, latency time.Duration) pair {
+func startPair(t *testing.T, asksLeader bool) pair {
 	binary := harness.Chorad(t)
 	// The strict check would delay every change by five seconds.
 	c := harness.NewCluster(t, harness.Options{Args: []string{"--strict-reconfig-check=false"}}, binary, binary)
-	if latency > 0 {
-		c.ProxyPeers(latency)
-	}
+	links := c.ProxyLinks()
 	harness.Must(t, c.Run())
-	p := pair{c, t, connect(t, c.Members[0]), connect(t, c.Members[1])}
+	p := pair{c, t, links, connect(t, c.Members[0]), connect(t, c.Members[1])}
 	status, err := p.asked.Status(patient(t), p.asked.server.Endpoint)
 	harness.Must(t, err)
 	if (status.Leader == p.asked.id) != asksLeader {
@@ -117,7 +115,7 @@ func TestMembershipChangeSurvivesKill(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			p := startPair(t, c.asksLeader, 0)
+			p := startPair(t, c.asksLeader)
 			want := describe(c.change(p))
 			p.asked.server.Kill()
 			p.Kill()
@@ -140,13 +138,14 @@ func TestMembershipChangeSurvivesKill(t *testing.T) {
 	}
 }
 
-// With this latency, the kill overtakes a commit that the removed member sends with its response.
+// On a slow link, the kill overtakes a commit that the removed member sends with its response.
 func TestOwnRemovalSurvivesKillOfTheOtherMember(t *testing.T) {
 	t.Parallel()
 	for _, asksLeader := range []bool{true, false} {
 		t.Run(fmt.Sprint("leader ", asksLeader), func(t *testing.T) {
 			t.Parallel()
-			p := startPair(t, asksLeader, 100*time.Millisecond)
+			p := startPair(t, asksLeader)
+			defer p.links.Throttle(p.asked.server, p.asked.id, 2000)()
 			_, err := p.asked.MemberRemove(patient(t), p.asked.id)
 			harness.Must(t, err)
 			p.Kill()
