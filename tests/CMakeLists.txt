@@ -54,7 +54,7 @@ target_link_options(test_service_lock_pending PRIVATE
 target_link_options(test_standing_new_peers PRIVATE LINKER:--wrap=peers_active_since)
 target_link_options(test_auth_revoke PRIVATE LINKER:--wrap=store_put)
 target_link_options(test_compaction_wait PRIVATE
-  LINKER:--wrap=mvcc_is_compacting,--wrap=mvcc_expedite_compactions
+  LINKER:--wrap=mvcc_is_compacting,--wrap=mvcc_compacted,--wrap=mvcc_expedite_compactions
   LINKER:--wrap=store_size,--wrap=store_pending_bytes,--wrap=clock_mono_ns)
 target_link_options(test_check_progress PRIVATE LINKER:--wrap=progress_meter_at)
 

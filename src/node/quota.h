@@ -37,6 +37,7 @@ struct quota {
     _Atomic uint64_t quorum_room_bytes;
     uint64_t beside_etcd_warn_ns;
     uint64_t limit_bytes; /* while compactions are unfinished; otherwise 0 */
+    int64_t limit_rev;    /* of the compaction at which that limit was set */
     uint64_t waited_ms;   /* since an entry was last within that limit */
 };
 

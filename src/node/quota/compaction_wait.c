@@ -36,9 +36,11 @@ static bool outruns_compactions(struct quota *quota, uint64_t cost)
         return false;
     }
     in_use = store_size(domain->store).in_use;
-    if (quota->limit_bytes == 0)
+    if (quota->limit_bytes == 0) {
         quota->limit_bytes =
             compaction_limit_bytes(in_use, domain->quota_bytes);
+        quota->limit_rev = mvcc_compacted(domain->mvcc);
+    }
     CHECK(quota->limit_bytes >= domain->quota_bytes / 4 * 3); /* invariant 5 */
     /* Unflushed writes count twice, because `in_use` has only an estimate for them, and
      * they may leave their pages half empty. */
@@ -55,15 +57,20 @@ static void on_compactions_ended(void *arg, int err)
 
 /* A member that is current applies at the leader's pace, so a wait would only delay its
  * clients. A serving member without a leader must be able to campaign. */
-static bool is_catching_up(const struct engine *engine)
+static bool is_catching_up(const struct quota *quota)
 {
+    const struct engine *engine = quota->engine;
+
     if (engine->role == RAFT_LEADER)
         return false;
     if (atomic_load(&engine->status.stage) != NODE_SERVING)
         return true;
-    return engine->leader != RAFT_NONE &&
-           (!engine_is_fresh(engine) ||
-            atomic_load(&engine->status.availability) != NODE_AVAILABLE);
+    if (engine->leader == RAFT_NONE)
+        return false;
+    /* After a short partition, the only sign is that compactions pile up. */
+    return mvcc_compacted(quota->domain->mvcc) > quota->limit_rev ||
+           !engine_is_fresh(engine) ||
+           atomic_load(&engine->status.availability) != NODE_AVAILABLE;
 }
 
 bool quota_may_apply(struct quota *quota, const struct raft_entry *entry)
@@ -74,7 +81,7 @@ bool quota_may_apply(struct quota *quota, const struct raft_entry *entry)
         quota->waited_ms = 0;
         return true;
     }
-    if (!is_catching_up(engine) || quota->waited_ms >= SERVING_WAIT_MS)
+    if (!is_catching_up(quota) || quota->waited_ms >= SERVING_WAIT_MS)
         return true;
     mvcc_expedite_compactions(quota->domain->mvcc, on_compactions_ended,
                               engine);

@@ -13,6 +13,14 @@
     type __wrap_##name(__VA_ARGS__);                                           \
     type __wrap_##name(__VA_ARGS__)
 
+static int64_t compacted_rev = 10;
+
+WRAP(int64_t, mvcc_compacted, const struct mvcc *mvcc)
+{
+    (void)mvcc;
+    return compacted_rev;
+}
+
 WRAP(bool, mvcc_is_compacting, const struct mvcc *mvcc)
 {
     (void)mvcc;
@@ -46,9 +54,10 @@ WRAP(uint64_t, clock_mono_ns, void)
 
 static bool waits(struct engine *engine)
 {
-    struct domain domain = {.quota_bytes = QUOTA_BYTES};
-    struct quota quota = {.engine = engine, .domain = &domain};
+    static struct domain domain = {.quota_bytes = QUOTA_BYTES};
+    static struct quota quota = {.domain = &domain};
 
+    quota.engine = engine;
     return !quota_may_apply(&quota, &(struct raft_entry){.term = 2, .len = 9});
 }
 
@@ -66,6 +75,10 @@ static void only_a_member_that_catches_up_waits(void **state)
     assert_true(waits(&engine));
     engine.status.availability = NODE_AVAILABLE;
     engine.freshness.gaps++;
+    assert_true(waits(&engine));
+    engine.freshness.closed++;
+    assert_false(waits(&engine));
+    compacted_rev++;
     assert_true(waits(&engine));
 
     /* It must be able to campaign, and then to serve. */
