@@ -163,7 +163,7 @@ void members_check_versions(struct members *members, uint64_t now_ns)
                    members->engine->applied_term);
     if (members->engine->role == RAFT_LEADER &&
         members->engine->applied_term == members->engine->term &&
-        members->version_poll == NULL)
+        members->version_poll == NULL && !engine_ends(members->engine))
         start_poll(members);
 }
 
