@@ -51,6 +51,24 @@ static int read_restored_cluster(const char *wal_dir, uint64_t *id,
     return 0;
 }
 
+/* Restored segments may have been moved next to the old WAL's identity file. With it,
+ * the member would accept peers that still have the old data. */
+static int inspect_restored_identity(struct boot *boot, struct errmsg *msg)
+{
+    const char *wal_dir = boot->startup->wal_dir;
+    struct identity identity;
+    int err = identity_read_file(wal_dir, 0, &identity, msg);
+
+    if (identity.history == 0)
+        return err == ERR_IO ? err : 0;
+    startup_set(&boot->facts, WAL_FOREIGN);
+    (void)err_set(&boot->cause, ERR_INVALID,
+                  "%s has been restored, but %s/" DATA_NAME_IDENTITY
+                  " is from before the restore: delete that file",
+                  boot->startup->config->data_dir, wal_dir);
+    return 0;
+}
+
 /* A restore by etcd or an older release can be recognized only by the WAL that
  * it left in the data directory. */
 int boot_inspect_restore(struct boot *boot, bool marked, struct errmsg *msg)
@@ -67,8 +85,10 @@ int boot_inspect_restore(struct boot *boot, bool marked, struct errmsg *msg)
     if (err < 0 || (!marked && inner_id == 0))
         return err;
     err = read_restored_cluster(startup->wal_dir, &outer_id, msg);
-    if (err < 0 || (outer_id != 0 && (inner_id == 0 || inner_id == outer_id)))
+    if (err < 0)
         return err;
+    if (outer_id != 0 && (inner_id == 0 || inner_id == outer_id))
+        return marked ? inspect_restored_identity(boot, msg) : 0;
     startup_set(&boot->facts, WAL_FOREIGN);
     (void)err_set(
         &boot->cause, ERR_INVALID,
