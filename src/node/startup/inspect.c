@@ -265,6 +265,10 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
      * records whether --force-new-cluster must be ignored. */
     if (err == ERR_CORRUPT)
         (void)inspect_identity(boot, NULL);
+    /* The ids are also dropped for a damaged WAL that shows no sign of a leader. */
+    if (err == ERR_CORRUPT && boot->store_has_no_keys &&
+        boot->applied_term <= 1 && boot->identity.history == 0)
+        boot->identity.n = 0;
     if (err == 0)
         err = rejoin_load(startup->rejoin, boot->log.metadata.node_id, msg);
     if (err == 0)
