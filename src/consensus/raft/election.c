@@ -189,8 +189,19 @@ static bool is_late_vote(const struct raft *r, const struct raft_message *m)
            votes_of(&r->earlier_votes, m->from) < 0;
 }
 
+/* A granted pre-vote names the term that it is for. One for the current term has already
+ * led to that term. On slow disks, counting it again would end each term before its votes arrive. */
+static bool is_spent_pre_vote(const struct raft *r,
+                              const struct raft_message *m)
+{
+    return m->type == RAFT_MSG_PRE_VOTE_RESP && !m->reject &&
+           m->term <= r->term;
+}
+
 int core_step_candidate(struct raft *r, const struct raft_message *m)
 {
+    if (is_spent_pre_vote(r, m))
+        return 0;
     if (is_late_vote(r, m)) {
         MARK_RARE("raft: vote arrives after the candidate's timeout");
         core_resume_candidacy(r);

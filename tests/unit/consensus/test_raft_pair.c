@@ -1,4 +1,4 @@
-/* Tests when the leader of two voters announces the commit of the follower's removal. */
+/* Tests orders of messages and syncs between two voters, as seen by the first. */
 #include "chorad/raft.h"
 
 #include <setjmp.h>
@@ -38,28 +38,53 @@ static void assert_announces(const struct raft_update *update, uint64_t commit)
         assert_int_equal(update->messages[i].commit, commit);
 }
 
-static void the_leader_syncs_the_commit_first(void **state)
+static struct raft *new_first_voter(bool pre_vote)
 {
-    struct raft_conf_change removal = {
-        .v1 = true,
-        .change_count = 1,
-        .changes[0] = {RAFT_CONF_REMOVE_NODE, 2}};
     struct raft_conf_state conf = {0};
     struct raft_config config;
-    struct raft_update update;
     struct errmsg msg;
     struct raft *raft;
 
-    (void)state;
     raft_config_init(&config);
     config.id = 1;
     config.async_storage = true;
-    config.pre_vote = false;
+    config.pre_vote = pre_vote;
     raft_ids_add(&conf.voters, 1);
     raft_ids_add(&conf.voters, 2);
     assert_int_equal(raft_new(&raft, &config,
                               &(struct raft_init){.conf_state = &conf}, &msg),
                      0);
+    raft_conf_state_close(&conf);
+    return raft;
+}
+
+static void a_pre_vote_counts_for_one_term_only(void **state)
+{
+    struct raft *raft = new_first_voter(true);
+    struct raft_status status;
+
+    (void)state;
+    for (int timeouts = 0; timeouts < 2; timeouts++) {
+        raft_campaign(raft);
+        follower_responds(raft, RAFT_MSG_PRE_VOTE_RESP);
+        drain_updates(raft);
+    }
+    follower_responds(raft, RAFT_MSG_VOTE_RESP);
+    raft_status(raft, &status);
+    assert_int_equal(status.role, RAFT_LEADER);
+    raft_free(raft);
+}
+
+static void a_removal_is_announced_after_the_sync(void **state)
+{
+    struct raft_conf_change removal = {
+        .v1 = true,
+        .change_count = 1,
+        .changes[0] = {RAFT_CONF_REMOVE_NODE, 2}};
+    struct raft *raft = new_first_voter(false);
+    struct raft_update update;
+
+    (void)state;
     raft_campaign(raft);
     follower_responds(raft, RAFT_MSG_VOTE_RESP);
     follower_responds(raft, RAFT_MSG_APP_RESP);
@@ -74,13 +99,13 @@ static void the_leader_syncs_the_commit_first(void **state)
     raft_update(raft, &update);
     assert_announces(&update, 2);
     raft_free(raft);
-    raft_conf_state_close(&conf);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_leader_syncs_the_commit_first),
+        cmocka_unit_test(a_pre_vote_counts_for_one_term_only),
+        cmocka_unit_test(a_removal_is_announced_after_the_sync),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
