@@ -6,6 +6,7 @@
 #include "faults/volume.h"
 #include "node/backup/internal.h"
 #include "node/internal.h"
+#include "node/startup/internal.h"
 #include "ops/backup/replay/internal.h"
 #include "plants/plant.h"
 #include "system/disk.h"
@@ -238,18 +239,9 @@ SIM_WRAP(void, mvcc_txn_put, struct mvcc *mvcc, struct bytes key,
 
 /* ---- the first startup after a restore ---- */
 
-/* Startup compares --wal-dir with the WAL that a restore has left in the data directory.
- * With the plant it reads the latter twice. */
-SIM_WRAP(int, wal_read, const char *dir, const struct wal_options *options,
-         struct wal_contents *contents, struct errmsg *msg)
+SIM_WRAP(int, boot_inspect_restore, struct boot *boot, bool marked,
+         struct errmsg *msg)
 {
-    if (old_wal_replayed.on && sim.life->slot != SIM_OUTSIDE) {
-        struct data_path inner =
-            data_path(volume_data_dir(sim.life->slot), DATA_WAL);
-
-        if (strcmp(dir, volume_wal_dir(sim.life->slot)) == 0 &&
-            disk_find(inner.text) != NULL)
-            return __real_wal_read(inner.text, options, contents, msg);
-    }
-    return __real_wal_read(dir, options, contents, msg);
+    return old_wal_replayed.on ? 0
+                               : __real_boot_inspect_restore(boot, marked, msg);
 }
