@@ -205,14 +205,17 @@ int log_job_mark_conflict(struct log_job *job, struct errmsg *msg)
 
 /* ---- joining ---- */
 
-/* If the listing has no log, shipping starts after the newest base. Without a
- * base, it starts with the last applied entry, so that a clone finds a segment
- * to compare with its WAL. */
+/* If the listing has no log, shipping starts after the oldest base whose log is
+ * still pending, or else after the newest. Without a base, it starts with the
+ * last applied entry, so that a clone finds a segment to compare with its WAL. */
 static void adopt_listed_base(struct log_job *job,
                               const struct backup_history *history)
 {
     const struct backup_chain *chain = backup_newest_chain(history);
 
+    for (size_t i = 0; chain != NULL && i < history->range_count; i++)
+        if (job->shipped == 0 && history->ranges[i].gap == BACKUP_GAP_PENDING)
+            job->shipped = history->ranges[i].to.index;
     if (job->shipped == 0)
         job->shipped =
             chain != NULL ? chain->base.first : job->commit.index - 1;
