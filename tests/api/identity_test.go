@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -105,11 +106,14 @@ func foundedCluster(t *testing.T, args ...string) *harness.Cluster {
 	return cluster
 }
 
+var directoryEntry = regexp.MustCompile(` [0-9a-f]+=[1-9a-f]`)
+
 func awaitFounded(t *testing.T, cluster *harness.Cluster) {
 	t.Helper()
 	for _, s := range cluster.Members {
 		if !harness.Eventually(harness.Patience(), func() bool {
-			return strings.Count(identityTextOf(s), "=") == 9+len(cluster.Members)
+			text := identityTextOf(s)
+			return strings.Contains(text, " first=1 ") && len(directoryEntry.FindAllString(text, -1)) == len(cluster.Members)
 		}) {
 			t.Fatalf("%s has not recorded its peers", s.Name)
 		}
