@@ -386,10 +386,14 @@ void store_replaced(struct store *store, struct store *with);
 /* ---- size, defragmentation and hash ---- */
 
 struct store_size {
-    /* High-water mark of `in_use` since the last defragmentation; the quota applies to
+    /* High-water mark of `occupied` since the last defragmentation; the quota applies to
      * this. */
     uint64_t total;
-    /* Bytes in live pages, plus an estimate for queued operations. */
+    /* Bytes of the pages that hold any data, plus an estimate for queued operations. New
+     * records take other pages, even if these are half empty. */
+    uint64_t occupied;
+    /* The part of `occupied` that a defragmentation would leave. While a compaction runs,
+     * it still includes some of the deleted records. */
     uint64_t in_use;
     uint64_t file; /* length of the file */
 };

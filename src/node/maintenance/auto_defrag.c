@@ -17,25 +17,21 @@
 
 #include <string.h>
 
-#define CHECK_NS NS_PER_S
+#define POLL_EVERY_NS NS_PER_S
 #define POLL_TIMEOUT_MS 2000
 #define LAG_ENTRIES_MAX 1000
 #define LOG_EVERY_NS (60 * NS_PER_S)
-/* A member publishes its claim after this many consecutive checks in which it
- * wants to defragment and no compaction is shrinking its data. The leader waits
- * longer, so that the followers have published their state by then. */
-#define FOLLOWER_CHECKS 1
-#define LEADER_CHECKS 3
+/* The leader delays its claim, so that the followers have published their state. */
+#define LEADER_DELAY_NS (2 * NS_PER_S)
 #define ALARMS_MAX 64
 
 struct auto_defrag {
     struct maintenance *maintenance;
     struct defrag_policy policy;
     bool busy; /* polling or defragmenting */
-    uint64_t check_ns;
+    uint64_t next_poll_ns;
     uint64_t log_ns;
-    uint64_t last_in_use;
-    unsigned steady_checks;
+    uint64_t unwanted_ns; /* when the policy last wanted no defragmentation */
 
     struct ask_all poll;
     bool claimed;
@@ -71,17 +67,17 @@ static void finish_auto_defrag(struct node_work *work)
      * already replacing the file. */
     if (d->err == ERR_BUSY || engine_ends(d->maintenance->engine))
         return;
-    if (defrag_policy_done(&d->policy, d->err == 0, d->before, after,
-                           clock_mono_ns()))
+    defrag_policy_done(&d->policy, d->err == 0, after.total, clock_mono_ns());
+    d->next_poll_ns = 0;
+    if (d->err == 0)
         log_info("finished automatic defragmentation",
                  LOG_U64("size-bytes-before", d->before.total),
                  LOG_U64("size-bytes", after.total));
     else
-        log_warn(
-            "suspended automatic defragmentation",
-            LOG_STR("reason", d->err < 0 ? d->msg.text : "no space was freed"),
-            LOG_STR("remedy", "correct the cause, then run `etcdctl "
-                              "defrag` on this member or restart it"));
+        log_warn("suspended automatic defragmentation",
+                 LOG_STR("reason", d->msg.text),
+                 LOG_STR("remedy", "correct the cause, then run `etcdctl "
+                                   "defrag` on this member or restart it"));
 }
 
 static void start_auto_defrag(struct auto_defrag *d)
@@ -164,10 +160,13 @@ static void on_defrag_poll_ended(struct ask_all *ask)
                  LOG_HEX("member-id", d->unhealthy));
 }
 
-static void poll_for_defrag(struct auto_defrag *d, bool claim)
+static void poll_for_defrag(struct auto_defrag *d, bool claim, uint64_t now_ns)
 {
     const struct maintenance *maintenance = d->maintenance;
 
+    /* The random part separates members whose claims collided. */
+    d->next_poll_ns =
+        now_ns + POLL_EVERY_NS + random_u64() % (POLL_EVERY_NS / 2);
     if (claim)
         maintenance->members->defrag = DEFRAG_CLAIMED;
     d->busy = true;
@@ -194,22 +193,25 @@ static void check_auto_defrag(struct auto_defrag *d, uint64_t now_ns)
     struct store_size size = store_size(domain->store);
     bool wanted = defrag_policy_wants(&d->policy, size, now_ns);
     bool leads = engine->role == RAFT_LEADER;
-    bool shrinking = size.in_use + size.total / 100 < d->last_in_use;
+    bool has_others =
+        engine->conf.voters.count + engine->conf.learners.count > 1;
 
-    d->last_in_use = size.in_use;
-    d->steady_checks = wanted && !shrinking ? d->steady_checks + 1 : 0;
+    if (!wanted)
+        d->unwanted_ns = now_ns;
     maintenance->members->defrag = wanted ? DEFRAG_WANTED : DEFRAG_NONE;
-    if (engine->leader == RAFT_NONE || engine_ends(engine) ||
-        !atomic_load(&maintenance->published) ||
+    if (now_ns < d->next_poll_ns || engine->leader == RAFT_NONE ||
+        engine_ends(engine) || !atomic_load(&maintenance->published) ||
         engine->applied + LAG_ENTRIES_MAX <
             atomic_load(&engine->status.commit) ||
         alarms_active(domain->alarms, ALARM_CORRUPT))
         return;
-    if (d->steady_checks >= (leads ? LEADER_CHECKS : FOLLOWER_CHECKS))
-        poll_for_defrag(d, true);
+    /* A copy made during a compaction would still have the records that it deletes. */
+    if (wanted && !mvcc_is_compacting(domain->mvcc) &&
+        (!leads || !has_others || now_ns - d->unwanted_ns >= LEADER_DELAY_NS))
+        poll_for_defrag(d, true, now_ns);
     else if (leads && !wanted && alarms_active(domain->alarms, ALARM_NOSPACE) &&
              defrag_has_room(size.total, domain->quota_bytes))
-        poll_for_defrag(d, false);
+        poll_for_defrag(d, false, now_ns);
 }
 
 void maintenance_auto_defrag(struct maintenance *maintenance, uint64_t now_ns)
@@ -221,13 +223,11 @@ void maintenance_auto_defrag(struct maintenance *maintenance, uint64_t now_ns)
     if (d == NULL) {
         d = maintenance->auto_defrag = mem_zalloc(sizeof(*d));
         d->maintenance = maintenance;
+        d->unwanted_ns = now_ns;
         d->policy = (struct defrag_policy){
             .threshold_mib = maintenance->config->auto_defrag_threshold_mib,
             .quota_bytes = maintenance->domain->quota_bytes};
     }
-    if (d->busy || now_ns < d->check_ns)
-        return;
-    /* The random part separates members whose claims collided. */
-    d->check_ns = now_ns + CHECK_NS + random_u64() % (CHECK_NS / 2);
-    check_auto_defrag(d, now_ns);
+    if (!d->busy)
+        check_auto_defrag(d, now_ns);
 }

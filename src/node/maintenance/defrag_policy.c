@@ -4,8 +4,8 @@
 #include "chorad/base/quota_full.h"
 #include "chorad/base/units.h"
 
-/* The pause after a defragmentation. Without it, a workload that refills the
- * store after each compaction would have the store rewritten every time. */
+/* The pause after a defragmentation, for free pages. New writes reuse those, so a workload
+ * that refills them after each compaction would have the store rewritten every time. */
 #define PAUSE_NS (600 * NS_PER_S)
 
 bool defrag_has_room(uint64_t size_bytes, uint64_t quota_bytes)
@@ -17,10 +17,10 @@ bool defrag_policy_wants(struct defrag_policy *policy, struct store_size size,
                          uint64_t now_ns)
 {
     uint64_t unused = size.total - size.in_use;
+    uint64_t slack = size.occupied - size.in_use;
 
-    /* An attempt that failed or freed nothing suspends further attempts until
-     * the store has shrunk by 5%. The size includes an estimate for queued
-     * writes, so a smaller decrease means nothing. */
+    /* A failure suspends further attempts until the store has shrunk by 5%. The size
+     * includes an estimate for queued writes, so a smaller decrease means nothing. */
     if (size.total < policy->suspended_at_bytes / 20 * 19)
         policy->suspended_at_bytes = 0;
     if (policy->suspended_at_bytes != 0)
@@ -28,18 +28,18 @@ bool defrag_policy_wants(struct defrag_policy *policy, struct store_size size,
     if (!defrag_has_room(size.total, policy->quota_bytes) &&
         unused >= policy->quota_bytes / 10)
         return true;
+    /* No write reuses partly empty pages, so they need no pause. Only deletions create
+     * them, which bounds the copying at five times the bytes that compactions delete. */
+    if (slack >> 20 >= policy->threshold_mib && slack > size.in_use / 5)
+        return true;
     return now_ns >= policy->pause_until_ns &&
            unused >> 20 >= policy->threshold_mib && unused > size.total / 4;
 }
 
-bool defrag_policy_done(struct defrag_policy *policy, bool succeeded,
-                        struct store_size before, struct store_size after,
-                        uint64_t now_ns)
+void defrag_policy_done(struct defrag_policy *policy, bool succeeded,
+                        uint64_t size_bytes, uint64_t now_ns)
 {
-    bool gained = succeeded && after.total < before.total;
-
     policy->pause_until_ns = now_ns + PAUSE_NS;
-    if (!gained)
-        policy->suspended_at_bytes = after.total;
-    return gained;
+    if (!succeeded)
+        policy->suspended_at_bytes = size_bytes;
 }

@@ -19,10 +19,9 @@ bool defrag_has_room(uint64_t size_bytes, uint64_t quota_bytes);
 bool defrag_policy_wants(struct defrag_policy *policy, struct store_size size,
                          uint64_t now_ns);
 
-/* Records an attempt. Returns false if it failed or freed nothing; no further attempt
- * is then wanted until something else has made the store smaller. */
-bool defrag_policy_done(struct defrag_policy *policy, bool succeeded,
-                        struct store_size before, struct store_size after,
-                        uint64_t now_ns);
+/* Records an attempt, and the store's size after it. After a failure, no further attempt
+ * is wanted until something else has made the store smaller. */
+void defrag_policy_done(struct defrag_policy *policy, bool succeeded,
+                        uint64_t size_bytes, uint64_t now_ns);
 
 #endif

@@ -2,7 +2,7 @@
  *
  * A member that catches up applies writes much faster than clients made them, while the
  * compactions between them take their usual time. While a compaction is unfinished, its
- * next entry therefore waits if it would take the pages in use beyond a limit. Without an
+ * next entry therefore waits if it would take the occupied pages beyond a limit. Without an
  * unfinished compaction, the store holds no more records than any other member's did at
  * the same entry. */
 #include "internal.h"
@@ -14,37 +14,37 @@
  * clients waits only this long, which is less than the request timeout. */
 #define SERVING_WAIT_MS 5000
 
-/* Returns the limit for compactions that begin with `in_use` bytes. It always allows some
+/* Returns the limit for compactions that begin with `occupied` bytes. It always allows some
  * growth, so that a member whose data really is near or above the quota does not stop
  * at every compaction. */
-static uint64_t compaction_limit_bytes(uint64_t in_use, uint64_t quota_bytes)
+static uint64_t compaction_limit_bytes(uint64_t occupied, uint64_t quota_bytes)
 {
-    if (in_use >= quota_bytes)
-        return in_use + quota_bytes / 10;
-    if (in_use < quota_bytes / 2)
-        in_use = quota_bytes / 2;
-    return in_use + (quota_bytes - in_use) / 2;
+    if (occupied >= quota_bytes)
+        return occupied + quota_bytes / 10;
+    if (occupied < quota_bytes / 2)
+        occupied = quota_bytes / 2;
+    return occupied + (quota_bytes - occupied) / 2;
 }
 
 static bool outruns_compactions(struct quota *quota, uint64_t cost)
 {
     const struct domain *domain = quota->domain;
-    uint64_t in_use;
+    uint64_t occupied;
 
     if (domain->quota_bytes == 0 || !mvcc_is_compacting(domain->mvcc)) {
         quota->limit_bytes = 0;
         return false;
     }
-    in_use = store_size(domain->store).in_use;
+    occupied = store_size(domain->store).occupied;
     if (quota->limit_bytes == 0) {
         quota->limit_bytes =
-            compaction_limit_bytes(in_use, domain->quota_bytes);
+            compaction_limit_bytes(occupied, domain->quota_bytes);
         quota->limit_rev = mvcc_compacted(domain->mvcc);
     }
     CHECK(quota->limit_bytes >= domain->quota_bytes / 4 * 3); /* invariant 5 */
-    /* Unflushed writes count twice, because `in_use` has only an estimate for them, and
+    /* Unflushed writes count twice, because `occupied` has only an estimate for them, and
      * they may leave their pages half empty. */
-    return in_use + store_pending_bytes(domain->store) + cost >
+    return occupied + store_pending_bytes(domain->store) + cost >
            quota->limit_bytes;
 }
 

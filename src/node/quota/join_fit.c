@@ -26,7 +26,7 @@ bool quota_admit_joiner(struct quota *quota)
 
     if (!domain_is_joining(domain) || quota->remote->peers == NULL)
         return true;
-    /* Only the pages in use count. Replaying the log can leave free pages that
+    /* Only the size in use counts. Replaying the log can leave unused space that
      * the other members have since released by defragmenting. */
     fit.store_bytes = store_size(domain->store).in_use;
     fit.from_chorad = !quota_is_beside_etcd(quota);

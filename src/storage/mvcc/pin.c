@@ -77,14 +77,14 @@ void pin_remove(struct mvcc_pin *pin)
     pthread_mutex_unlock(&pin->mvcc->pin_lock);
 }
 
-/* While a compaction waits for pins, the size in use may grow by half of its
+/* While a compaction waits for pins, the occupied pages may grow by half of their
  * distance to 90 % of the quota, and by at most GROWTH_MAX. The remaining space
  * is for writes during the compaction, so that they do not raise the NOSPACE
  * alarm. */
 struct pin_wait pin_begin_wait(const struct mvcc *mvcc, int64_t rev,
                                bool is_urgent)
 {
-    uint64_t size = store_size(mvcc->store).in_use;
+    uint64_t size = store_size(mvcc->store).occupied;
     uint64_t usable = quota_full_bytes(mvcc->config.quota_bytes);
     uint64_t growth = usable > size ? (usable - size) / 2 : 0;
 
@@ -100,7 +100,7 @@ struct pin_wait pin_begin_wait(const struct mvcc *mvcc, int64_t rev,
 static const char *reached_bound(const struct mvcc *mvcc,
                                  const struct pin_wait *wait, uint64_t now_ns)
 {
-    if (store_size(mvcc->store).in_use >= wait->size_bytes ||
+    if (store_size(mvcc->store).occupied >= wait->size_bytes ||
         wait->rev <= atomic_load(&mvcc->expedited))
         return "the database needs the space";
     return now_ns - wait->began_ns >= mvcc->config.pin_wait_ns

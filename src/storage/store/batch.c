@@ -159,19 +159,19 @@ int store_batch_run(struct store *store, const struct batch_end *end,
 int store_commit(struct store *store, MDB_txn *txn, uint64_t flushed_pages,
                  struct errmsg *msg)
 {
-    uint64_t in_use;
+    uint64_t occupied;
     uint64_t file;
     uint64_t start;
     double took;
     bool higher;
-    int err = store_env_in_use(store->env, txn, &in_use);
+    int err = store_env_occupied(store->env, txn, &occupied);
 
     /* No other thread changes high_water during a write transaction, so reading
      * it needs no lock. The new value is stored in the transaction that raises
      * it, so that the quota applies to the same size after a restart. */
-    higher = err == 0 && in_use > store->high_water;
+    higher = err == 0 && occupied > store->high_water;
     if (higher)
-        err = store_env_put_high_water(store->env, txn, in_use);
+        err = store_env_put_high_water(store->env, txn, occupied);
     if (err != 0) {
         mdb_txn_abort(txn);
         return store_err(msg, err, "write to the store");
@@ -191,9 +191,9 @@ int store_commit(struct store *store, MDB_txn *txn, uint64_t flushed_pages,
     /* Replace the batch's estimated size with the measured one in a single
      * step. store_size would otherwise count the batch twice or not at all. */
     pthread_mutex_lock(&store->size_lock);
-    store->in_use = in_use;
+    store->occupied = occupied;
     if (higher)
-        store->high_water = in_use;
+        store->high_water = occupied;
     store->file = file;
     store->flushed_pages = flushed_pages;
     pthread_mutex_unlock(&store->size_lock);

@@ -199,13 +199,13 @@ int store_builder_stamp(struct store_builder *b,
 
 int store_builder_finish(struct store_builder *b, struct errmsg *msg)
 {
-    uint64_t in_use;
+    uint64_t occupied;
     int err;
 
     CHECK(b->failed == 0);
-    err = store_env_in_use(b->env, b->txn, &in_use);
+    err = store_env_occupied(b->env, b->txn, &occupied);
     if (err == 0)
-        err = store_env_put_high_water(b->env, b->txn, in_use);
+        err = store_env_put_high_water(b->env, b->txn, occupied);
     err = builder_err(b, err, "finish", msg);
     if (err == 0)
         err = commit_builder_txn(b, msg);

@@ -20,7 +20,7 @@ struct defrag {
     char *path_tmp;
     char *path_tmp_lock;
     struct store_env *env; /* the copy */
-    uint64_t in_use;
+    uint64_t occupied;
 };
 
 /* A replacement installs a leader's snapshot, which cannot be refused, so it
@@ -77,14 +77,14 @@ static void await_jobs(struct store *store)
     pthread_mutex_unlock(&store->lock);
 }
 
-/* Returns the size in use without queued operations. They are not copied,
+/* Returns the occupied bytes without queued operations. They are not copied,
  * because the flush thread is parked. */
-static uint64_t in_use(struct store *store)
+static uint64_t flushed_occupied(struct store *store)
 {
     uint64_t bytes;
 
     pthread_mutex_lock(&store->size_lock);
-    bytes = store->in_use;
+    bytes = store->occupied;
     pthread_mutex_unlock(&store->size_lock);
     return bytes;
 }
@@ -96,7 +96,7 @@ static int copy_store(struct defrag *d, struct errmsg *msg)
     if (err == 0)
         err = file_remove_tree(d->path_tmp, msg);
     if (err == 0)
-        err = store_copy(d->store, in_use(d->store), msg);
+        err = store_copy(d->store, flushed_occupied(d->store), msg);
     return err;
 }
 
@@ -130,7 +130,7 @@ static int read_high_water(struct defrag *d, struct errmsg *msg)
     int err = mdb_txn_begin(d->env->mdb, NULL, MDB_RDONLY, &txn);
 
     if (err == 0) {
-        err = store_env_get_high_water(d->env, txn, &d->in_use);
+        err = store_env_get_high_water(d->env, txn, &d->occupied);
         mdb_txn_abort(txn);
     }
     return store_err(msg, err, d->path_tmp);
@@ -159,8 +159,9 @@ static int swap_in_copy(struct defrag *d, struct errmsg *msg)
     else
         store_env_unref(old);
     pthread_mutex_lock(&store->size_lock);
-    store->in_use = d->in_use;
-    store->high_water = d->in_use;
+    store->occupied = d->occupied;
+    store->slack = 0;
+    store->high_water = d->occupied;
     store->file = file;
     pthread_mutex_unlock(&store->size_lock);
     if (err < 0)
@@ -281,7 +282,7 @@ void store_convert_large_pages(struct store *store, uint64_t quota_bytes)
     /* With smaller pages, a value just above half a page takes twice its size,
      * so the store can double. Three times its size also leaves space for new
      * writes. */
-    uint64_t needed = 3 * store_size(store).in_use;
+    uint64_t needed = 3 * store_size(store).occupied;
 
     if (store->env->page_size <= store_safe_page_bytes())
         return;

@@ -9,19 +9,29 @@
 #include <stdlib.h>
 #include <string.h>
 
-int store_direct_open(const struct store_env *env, MDB_txn *txn,
-                      struct store_direct **out)
+int store_direct_describe(const struct store_env *env, MDB_txn *txn,
+                          struct lmdb_db *db)
 {
     const char *name = store_bucket_name(STORE_KEY);
     MDB_val key = {strlen(name), (void *)name};
-    uint64_t size = store_env_file_size(env);
-    struct store_direct *direct;
-    struct lmdb_db db;
     MDB_val value;
 
     if (mdb_get(txn, env->main, &key, &value) != 0 || value.mv_size != DB_BYTES)
         return ERR_CORRUPT;
-    db = verify_read_db(value.mv_data);
+    *db = verify_read_db(value.mv_data);
+    return 0;
+}
+
+int store_direct_open(const struct store_env *env, MDB_txn *txn,
+                      struct store_direct **out)
+{
+    uint64_t size = store_env_file_size(env);
+    struct store_direct *direct;
+    struct lmdb_db db;
+    int err = store_direct_describe(env, txn, &db);
+
+    if (err < 0)
+        return err;
     direct = mem_alloc(sizeof(*direct));
     *direct = (struct store_direct){
         .v = {.map = env->map.data,
@@ -31,7 +41,7 @@ int store_direct_open(const struct store_env *env, MDB_txn *txn,
               .msg = &direct->msg,
               .path = STORE_FILE},
         .tree = {.v = &direct->v,
-                 .name = name,
+                 .name = store_bucket_name(STORE_KEY),
                  .bucket = STORE_KEY,
                  .depth = db.depth},
         .root = db.root,

@@ -309,7 +309,8 @@ void store_env_close(struct store_env *env)
     free(env);
 }
 
-int store_env_in_use(const struct store_env *env, MDB_txn *txn, uint64_t *bytes)
+int store_env_occupied(const struct store_env *env, MDB_txn *txn,
+                       uint64_t *bytes)
 {
     uint64_t pages = META_PAGES;
     int err = add_pages(txn, env->main, &pages);

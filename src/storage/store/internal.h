@@ -184,16 +184,20 @@ int store_env_open(const char *path, const struct env_config *config,
 void store_env_unref(struct store_env *env);
 void store_env_close(struct store_env *env);
 
-/* Computes the bytes in live pages as `txn` sees them: all buckets, the bucket
+/* Computes the bytes of the occupied pages as `txn` sees them: all buckets, the bucket
  * directory and the two meta pages. LMDB's free list is omitted, because it changes
  * during the commit and is small. */
-int store_env_in_use(const struct store_env *env, MDB_txn *txn,
-                     uint64_t *bytes);
+int store_env_occupied(const struct store_env *env, MDB_txn *txn,
+                       uint64_t *bytes);
+
+/* slack.c: returns the bytes of occupied pages that a defragmentation would save, or 0 if
+ * a page cannot be read. The calling thread must be the only one that may commit. */
+uint64_t store_measure_slack(const struct store_env *env);
 
 /* Counts the records of each bucket. Returns an LMDB error code. */
 int store_env_count(const struct store_env *env, size_t counts[STORE_BUCKETS]);
 
-/* Read and write the high-water mark of in_use. It is a record in LMDB's unnamed
+/* Read and write the high-water mark of the occupied bytes. It is a record in LMDB's unnamed
  * database, so it survives a restart without being part of any bucket. */
 int store_env_get_high_water(const struct store_env *env, MDB_txn *txn,
                              uint64_t *bytes);
@@ -347,7 +351,9 @@ struct store {
 
     /* Under `size_lock`. */
     pthread_mutex_t size_lock;
-    uint64_t in_use;
+    uint64_t occupied;
+    uint64_t
+        slack; /* the part of `occupied` that a defragmentation would save */
     uint64_t high_water;
     uint64_t file;
     uint64_t flushed_pages;

@@ -12,6 +12,33 @@ static bool is_disk_error(int err)
     return err == ERR_NOSPC || err == ERR_IO;
 }
 
+static void set_slack(struct store *store, uint64_t slack)
+{
+    pthread_mutex_lock(&store->size_lock);
+    store->slack = slack;
+    pthread_mutex_unlock(&store->size_lock);
+}
+
+/* Only jobs leave pages of the key bucket partly empty, so the slack is measured when one
+ * ends. Until then, the pages that a step frees count as the ones that held the slack. The
+ * size in use is thus too high rather than too low. Only this thread changes the sizes and
+ * store->flushed, so reading them needs no lock. */
+static int commit_step(struct store_txn *txn, bool is_last)
+{
+    struct store *store = txn->store;
+    uint64_t in_use = store->occupied - store->slack;
+    uint64_t occupied;
+    int err;
+
+    if (store_env_occupied(store->env, txn->mdb, &occupied) == 0 &&
+        occupied < store->occupied)
+        set_slack(store, occupied > in_use ? occupied - in_use : 0);
+    err = store_commit(store, txn->mdb, store->flushed.pages, txn->msg);
+    if (err == 0 && is_last)
+        set_slack(store, store_measure_slack(store->env));
+    return err;
+}
+
 int store_job_step(struct store *store, struct store_job *job,
                    int64_t *pause_ns, bool *disk_failed, struct errmsg *msg)
 {
@@ -24,12 +51,10 @@ int store_job_step(struct store *store, struct store_job *job,
         err = txn.err;
         if (txn.direct != NULL)
             store_direct_close(txn.direct);
-        /* Only this thread changes store->flushed, so reading it needs no
-         * lock. */
         if (err < 0)
             mdb_txn_abort(txn.mdb);
         else
-            err = store_commit(store, txn.mdb, store->flushed.pages, msg);
+            err = commit_step(&txn, *pause_ns < 0);
     }
     *disk_failed = is_disk_error(err);
     return err;

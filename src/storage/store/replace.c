@@ -89,7 +89,8 @@ void store_replaced(struct store *store, struct store *with)
     /* All queued operations were flushed to the old file, so their estimate
      * must not be added to the new file's size. */
     pthread_mutex_lock(&store->size_lock);
-    store->in_use = with->in_use;
+    store->occupied = with->occupied;
+    store->slack = with->slack;
     store->high_water = with->high_water;
     store->file = with->file;
     store->flushed_pages = store->ops.count.pages;

@@ -107,14 +107,14 @@ static int read_state(struct store *store, struct errmsg *msg)
     if (err == 0)
         err = get_u64(env, txn, "term", &store->open_term);
     if (err == 0)
-        err = store_env_in_use(env, txn, &store->in_use);
+        err = store_env_occupied(env, txn, &store->occupied);
     if (err == 0)
         err = store_env_get_high_water(env, txn, &store->high_water);
     if (err == 0)
         err = store_env_get_stamps(env, txn, store->stamps);
     /* A new file has no high-water mark yet. */
-    if (err == 0 && store->high_water < store->in_use) {
-        store->high_water = store->in_use;
+    if (err == 0 && store->high_water < store->occupied) {
+        store->high_water = store->occupied;
         err = store_env_put_high_water(env, txn, store->high_water);
     }
     if (err != 0)
@@ -122,6 +122,8 @@ static int read_state(struct store *store, struct errmsg *msg)
     else
         err = mdb_txn_commit(txn);
     store->file = store_env_file_size(env);
+    if (err == 0)
+        store->slack = store_measure_slack(env);
     /* A defragmentation keeps the page size, because a different one can need
      * twice the space. */
     store->env_config.page_bytes = env->page_size;
@@ -453,14 +455,17 @@ struct store_size store_size(const struct store *store)
     pthread_mutex_t *lock = (pthread_mutex_t *)&store->size_lock;
     struct store_size size;
     uint64_t high_water;
+    uint64_t slack;
 
     pthread_mutex_lock(lock);
-    size.in_use = store->in_use - store->flushed_pages;
+    size.occupied = store->occupied - store->flushed_pages;
     size.file = store->file;
     high_water = store->high_water;
+    slack = store->slack;
     pthread_mutex_unlock(lock);
-    size.in_use +=
+    size.occupied +=
         atomic_load_explicit(&store->queued_pages, memory_order_relaxed);
-    size.total = size.in_use > high_water ? size.in_use : high_water;
+    size.in_use = size.occupied > slack ? size.occupied - slack : 0;
+    size.total = size.occupied > high_water ? size.occupied : high_water;
     return size;
 }

@@ -23,6 +23,7 @@
 
 #define PAGE_HEAD 16u
 #define NODE_HEAD 8u
+#define NODE_OFFSET_BYTES 2u
 #define DB_BYTES 48u
 #define META_BYTES (24u + 2 * DB_BYTES + 16u)
 #define META_MAGIC 0xBEEFC0DEu
@@ -42,6 +43,14 @@ struct lmdb_db {
     uint64_t overflows;
     uint64_t entries;
     uint64_t root;
+};
+
+struct lmdb_node {
+    uint32_t size; /* the fields lo and hi */
+    uint16_t flags;
+    struct bytes key;
+    const uint8_t *data;
+    size_t room; /* bytes from `data` to the end of the page */
 };
 
 struct lmdb_meta {
@@ -92,6 +101,10 @@ struct store_direct {
     uint64_t requested_branch; /* by the latest store_prefetch_find */
 };
 
+/* direct.c: reads the key bucket's database record, as `txn` sees it. ERR_CORRUPT. */
+int store_direct_describe(const struct store_env *env, MDB_txn *txn,
+                          struct lmdb_db *db);
+
 /* Sets the message to "<path>: <what>". */
 void verify_blame(struct verify *v, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
@@ -106,6 +119,16 @@ int verify_report(struct verify *v);
 /* verify_page.c: validates the meta pages and sets v->meta and v->older. */
 int verify_metas(struct verify *v);
 struct lmdb_db verify_read_db(const uint8_t *in);
+/* Validates the header of a branch or leaf page, which has at least one node. */
+int verify_count_nodes(struct verify_tree *t, uint64_t id, const uint8_t *page,
+                       unsigned *count);
+/* Decodes node i, and checks that its header and key are within the page. */
+int verify_get_node(const struct verify_tree *t, uint64_t id,
+                    const uint8_t *page, unsigned i, struct lmdb_node *node);
+/* Returns the bytes that a leaf's node occupies in its page, without its offset. */
+size_t verify_node_bytes(const struct lmdb_node *node);
+/* Returns the page number in a branch's node. */
+uint64_t verify_child_page(const struct lmdb_node *node);
 /* Verifies a tree: each page has the right number and is used once, the keys are in
  * order, and the counts match `db`. */
 int verify_tree(struct verify_tree *tree, const struct lmdb_db *db);

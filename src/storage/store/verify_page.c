@@ -198,17 +198,8 @@ static int open_overflow(struct verify_tree *t, uint64_t id, uint32_t len,
 
 /* ---- trees ---- */
 
-struct node {
-    uint32_t size; /* the fields lo and hi; see verify.h */
-    uint16_t flags;
-    struct bytes key;
-    const uint8_t *data;
-    size_t room; /* bytes from `data` to the end of the page */
-};
-
-/* Decodes node i, and checks that its header and key are within the page. */
-static int get_node(const struct verify_tree *t, uint64_t id,
-                    const uint8_t *page, unsigned i, struct node *node)
+int verify_get_node(const struct verify_tree *t, uint64_t id,
+                    const uint8_t *page, unsigned i, struct lmdb_node *node)
 {
     uint32_t bytes = t->v->page_bytes;
     uint32_t at = read_u16(page + PAGE_HEAD + (size_t)i * 2);
@@ -264,7 +255,7 @@ static int check_key(const struct verify_tree *t, uint64_t id, unsigned i,
 }
 
 static int visit_leaf_node(struct verify_tree *t, uint64_t id, unsigned i,
-                           const struct node *node)
+                           const struct lmdb_node *node)
 {
     struct bytes data = {node->data, node->size};
     size_t here = node->flags & NODE_BIG ? 8 : node->size;
@@ -286,8 +277,7 @@ static int visit_leaf_node(struct verify_tree *t, uint64_t id, unsigned i,
     return t->node(t, id, node->key, data, node->flags);
 }
 
-/* Returns the bytes that a leaf node occupies in its page. */
-static size_t node_room(const struct node *node)
+size_t verify_node_bytes(const struct lmdb_node *node)
 {
     size_t here = node->flags & NODE_BIG ? 8 : node->size;
 
@@ -303,15 +293,15 @@ static int verify_leaf(struct verify_tree *t, uint64_t id, const uint8_t *page,
 
     t->is.leaves++;
     for (unsigned i = 0; i < count && err == 0; i++) {
-        struct node node;
+        struct lmdb_node node;
 
-        err = get_node(t, id, page, i, &node);
+        err = verify_get_node(t, id, page, i, &node);
         if (err == 0)
             err = check_key(t, id, i, node.key, last, bounds);
         if (err == 0)
             err = visit_leaf_node(t, id, i, &node);
         if (err == 0)
-            used += node_room(&node);
+            used += verify_node_bytes(&node);
         last = node.key;
     }
     /* LMDB packs nodes without gaps, so unused bytes mean that a node is
@@ -324,7 +314,7 @@ static int verify_leaf(struct verify_tree *t, uint64_t id, const uint8_t *page,
 static int verify_page(struct verify_tree *t, uint64_t id,
                        const struct verify_bounds *bounds, unsigned depth);
 
-static uint64_t child_page(const struct node *node)
+uint64_t verify_child_page(const struct lmdb_node *node)
 {
     return node->size | (uint64_t)node->flags << 32;
 }
@@ -348,14 +338,15 @@ static void fetch_branches(const struct verify_tree *t, uint64_t id,
                            const uint8_t *page, unsigned count)
 {
     const struct verify *v = t->v;
-    struct node node;
+    struct lmdb_node node;
 
     for (unsigned i = 0; i < count; i++) {
-        if (get_node(t, id, page, i, &node) < 0)
+        if (verify_get_node(t, id, page, i, &node) < 0)
             return;
-        if (child_page(&node) < v->size / v->page_bytes)
-            store_request_pages(bytes_of(
-                v->map + child_page(&node) * v->page_bytes, v->page_bytes));
+        if (verify_child_page(&node) < v->size / v->page_bytes)
+            store_request_pages(
+                bytes_of(v->map + verify_child_page(&node) * v->page_bytes,
+                         v->page_bytes));
     }
 }
 
@@ -363,20 +354,20 @@ static int verify_branch(struct verify_tree *t, uint64_t id,
                          const uint8_t *page, unsigned count,
                          const struct verify_bounds *bounds, unsigned depth)
 {
-    struct node next;
+    struct lmdb_node next;
     struct bytes last = {0};
-    int err = get_node(t, id, page, 0, &next);
+    int err = verify_get_node(t, id, page, 0, &next);
 
     t->is.branches++;
     if (t->no_leaves && depth + 1 < t->depth)
         fetch_branches(t, id, page, count);
     for (unsigned i = 0; i < count && err == 0; i++) {
-        struct node node = next;
+        struct lmdb_node node = next;
         struct verify_bounds below = {i == 0 ? bounds->min : node.key,
                                       bounds->max};
 
         if (i + 1 < count) {
-            err = get_node(t, id, page, i + 1, &next);
+            err = verify_get_node(t, id, page, i + 1, &next);
             if (err == 0)
                 err = check_key(t, id, i + 1, next.key, last, bounds);
             last = next.key;
@@ -387,14 +378,14 @@ static int verify_branch(struct verify_tree *t, uint64_t id,
         /* The last leaf, which has no upper bound, is always verified now,
          * because LMDB appends to it. */
         if (t->no_leaves && depth + 1 == t->depth && below.max.data != NULL)
-            err = pass_leaf(t, child_page(&node));
+            err = pass_leaf(t, verify_child_page(&node));
         else
-            err = verify_page(t, child_page(&node), &below, depth + 1);
+            err = verify_page(t, verify_child_page(&node), &below, depth + 1);
     }
     return err;
 }
 
-static int count_nodes(struct verify_tree *t, uint64_t id, const uint8_t *page,
+int verify_count_nodes(struct verify_tree *t, uint64_t id, const uint8_t *page,
                        unsigned *count)
 {
     unsigned lower = read_u16(page + 12);
@@ -418,7 +409,7 @@ static int open_nodes(struct verify_tree *t, uint64_t id, const uint8_t **page,
     if (err < 0)
         return err;
     *flags = read_u16(*page + 10);
-    return count_nodes(t, id, *page, count);
+    return verify_count_nodes(t, id, *page, count);
 }
 
 static int verify_page(struct verify_tree *t, uint64_t id,
@@ -497,21 +488,21 @@ static int choose_child(struct verify_tree *t, const struct branch *in,
 {
     unsigned lo = 0;
     unsigned hi = in->count;
-    struct node node;
-    int err = get_node(t, in->id, in->page, 0, &node);
+    struct lmdb_node node;
+    int err = verify_get_node(t, in->id, in->page, 0, &node);
 
     if (err == 0)
-        *child = child_page(&node);
+        *child = verify_child_page(&node);
     while (err == 0 && hi - lo > 1) {
         unsigned mid = lo + (hi - lo) / 2;
 
-        err = get_node(t, in->id, in->page, mid, &node);
+        err = verify_get_node(t, in->id, in->page, mid, &node);
         if (err < 0)
             break;
         if (bytes_cmp(node.key, key) <= 0) {
             lo = mid;
             bounds->min = node.key;
-            *child = child_page(&node);
+            *child = verify_child_page(&node);
         } else {
             hi = mid;
             bounds->max = node.key;

@@ -38,7 +38,7 @@ WRAP(void, mvcc_expedite_compactions, struct mvcc *mvcc,
 WRAP(struct store_size, store_size, const struct store *store)
 {
     (void)store;
-    return (struct store_size){.in_use = QUOTA_BYTES - 10};
+    return (struct store_size){.occupied = QUOTA_BYTES - 10};
 }
 
 WRAP(uint64_t, store_pending_bytes, const struct store *store)
