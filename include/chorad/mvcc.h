@@ -151,7 +151,7 @@ enum mvcc_pin_holder {
 
 /* Delays the pruning of `rev`, unless mvcc_pruned is above it when this returns. Reads
  * with `pinned` succeed until then. A compaction stops waiting for pins after pin_wait_ns,
- * or when the size in use has grown by 1 GiB or by half of its distance to 90 % of the quota.
+ * or when the occupied pages have grown by 1 GiB or by half of their distance to 90 % of the quota.
  * It does not wait for a client's pin without progress for pin_stall_ns, or for 2 s if a
  * caller or a defragmentation awaits it. mvcc_swap ignores pins. */
 struct mvcc_pin *mvcc_pin(struct mvcc *mvcc, int64_t rev,
@@ -292,6 +292,62 @@ struct mvcc_past {
  * MVCC_ENOUGH, so does this function, and *next is undefined. */
 int mvcc_changes(struct mvcc_reader *reader, const struct mvcc_past *past,
                  mvcc_change_cb visit, void *arg, int64_t *next);
+
+/* ---- usage: any thread ---- */
+
+/* The bytes of some keys' records. A put's record has the key, the value and about 15 bytes
+ * of revisions; a tombstone has the key. The store's own overhead is not included, so
+ * members that have applied and compacted the same entries have the same usage. */
+struct mvcc_usage {
+    uint64_t keys;       /* live ones */
+    uint64_t live_bytes; /* of their newest records */
+    uint64_t
+        history_bytes; /* of all other records, also those of deleted keys */
+};
+
+static inline uint64_t mvcc_usage_bytes(struct mvcc_usage usage)
+{
+    return usage.live_bytes + usage.history_bytes;
+}
+
+static inline void mvcc_usage_add(struct mvcc_usage *sum,
+                                  struct mvcc_usage usage)
+{
+    sum->keys += usage.keys;
+    sum->live_bytes += usage.live_bytes;
+    sum->history_bytes += usage.history_bytes;
+}
+
+static inline void mvcc_usage_subtract(struct mvcc_usage *sum,
+                                       struct mvcc_usage usage)
+{
+    sum->keys -= usage.keys;
+    sum->live_bytes -= usage.live_bytes;
+    sum->history_bytes -= usage.history_bytes;
+}
+
+/* Returns the usage of [key, end), at a cost that hardly depends on its size. An `end` that is
+ * empty or "\0" means all keys from `key` on. It includes the open transaction, and
+ * excludes the records that a running compaction is about to delete. */
+struct mvcc_usage mvcc_usage(struct mvcc *mvcc, struct bytes key,
+                             struct bytes end);
+
+static inline struct mvcc_usage mvcc_total_usage(struct mvcc *mvcc)
+{
+    return mvcc_usage(mvcc, bytes_of("", 0), bytes_of("", 0));
+}
+
+/* Returns a counter that only grows. Apart from the open transaction, the bytes of no range
+ * grow by more than it does. Takes no lock. */
+uint64_t mvcc_added_bytes(const struct mvcc *mvcc);
+
+/* Calls `visit` in key order with the usage of each key that has a record, as for
+ * mvcc_visit_cb. Of `range`, it uses the bounds, as mvcc_usage does, and `rev`: the
+ * revision at which a record counts as live. Writes continue meanwhile. */
+typedef int (*mvcc_usage_cb)(void *arg, struct bytes key,
+                             struct mvcc_usage usage);
+int mvcc_visit_usage(struct mvcc_reader *reader, const struct mvcc_range *range,
+                     mvcc_usage_cb visit, void *arg);
 
 /* ---- writing: the loop thread only ------------------------------------ */
 

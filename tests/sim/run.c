@@ -3,6 +3,7 @@
 #include "run.h"
 #include "checks/client.h"
 #include "checks/rules.h"
+#include "checks/sizes.h"
 #include "checks/watcher.h"
 #include "chorad/base/check.h"
 #include "faults/disaster.h"
@@ -371,8 +372,10 @@ static void hash(void *arg)
 
     h->err = mvcc_hash_kv(h->life->node->domain.mvcc, h->rev, &h->hash);
     h->n_stored = mvcc_hashes(h->life->node->domain.mvcc, h->stored, 10);
-    if (h->err == 0)
-        watcher_look_back(h->life);
+    if (h->err < 0)
+        return;
+    watcher_look_back(h->life);
+    sizes_check_store(h->life);
 }
 
 static struct hashing hash_of(struct life *life, int64_t rev)

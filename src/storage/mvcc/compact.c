@@ -177,6 +177,7 @@ static void compaction_finished(void *arg, int err)
         c->request.done(c->request.arg, err);
     buf_close(&c->resume);
     buf_close(&c->gone);
+    buf_close(&c->scratch);
     free(c->dropped);
     crc_list_clear(&c->listed);
     crc_list_clear(&c->kept);

@@ -65,7 +65,8 @@ static bool compact_chunk(struct compaction *c)
         c->any_live =
             c->any_live || (item_live_at(item, c->request.rev, &newest) &&
                             !item_reborn_at(item, c->request.rev));
-        left = index_compact(&mvcc->index, &cursor, c->request.rev);
+        left =
+            index_compact(&mvcc->index, &cursor, c->request.rev, &c->scratch);
         c->any_kept = c->any_kept || left == ITEM_KEPT;
         if (left != ITEM_GONE)
             continue;

@@ -25,6 +25,7 @@ struct compaction {
     bool resumes;      /* a chunk of the index is done */
     struct buf resume; /* the last key of that chunk */
     struct buf gone;   /* the keys that a chunk removes */
+    struct buf scratch;
     bool any_kept;
     bool any_live; /* unlike any_kept, ignores keys that `rev` has deleted */
     uint32_t

@@ -276,7 +276,7 @@ static struct index_leaf *first_live_leaf(struct index_node *node)
         const struct index_inner *inner = (const void *)node;
         unsigned i = 0;
 
-        while (inner->live[i] == 0)
+        while (inner->below[i].keys == 0)
             i++;
         node = inner->children[i];
     }
@@ -298,7 +298,7 @@ void index_pass_dead(const struct index *index, struct index_cursor *cursor,
         const struct index_inner *inner = path.inner[d];
 
         for (unsigned i = path.at[d] + 1; i < inner->node.len; i++) {
-            if (inner->live[i] > 0) {
+            if (inner->below[i].keys > 0) {
                 enter_leaf(cursor, first_live_leaf(inner->children[i]), 0);
                 return;
             }

@@ -8,9 +8,9 @@
  * usually compares only one full key. Separators are shortened copies of keys. Inner
  * nodes own them, so they survive the removal of a key.
  *
- * A key is live unless its newest revision is a tombstone. A leaf marks its live keys,
- * and an inner node counts those below each child, so counting a range takes only a
- * descent to each of its ends.
+ * A key is live unless its newest revision is a tombstone. A leaf marks its live keys.
+ * An inner node has the usage below each child: the live keys and the bytes of all records.
+ * Counting or measuring a range therefore takes only a descent to each of its ends.
  *
  * The index has no lock; the owner's lock guards it. Inserting or removing a key moves
  * other keys. */
@@ -59,9 +59,6 @@ struct item *index_find(const struct index *index, struct bytes key,
  * the index. Returns false, and changes nothing, for a tombstone on a deleted key. */
 bool index_add(struct index *index, struct bytes key,
                const struct item_rev *rev, int64_t lease);
-/* As index_add, for a put on a live key whose item is not packed. */
-void index_put(struct index *index, struct item *item,
-               const struct item_rev *rev, int64_t lease);
 /* Removes a key, which must be in the index. */
 void index_remove(struct index *index, struct bytes key);
 
@@ -86,6 +83,10 @@ void index_build_drop(struct index_build *build);
 /* Returns the number of live keys in [key, end). NULL end.data means unbounded. */
 size_t index_count(const struct index *index, struct bytes key,
                    struct bytes end);
+
+/* Returns the usage of such a range. */
+struct mvcc_usage index_usage(const struct index *index, struct bytes key,
+                              struct bytes end);
 
 /* Iterates over keys in order. Valid until a key is inserted or removed. */
 struct index_cursor {
@@ -128,9 +129,11 @@ static inline const struct item *index_next(struct index_cursor *cursor)
 
 /* Appends the key of the item that index_next returned last. */
 void index_key(const struct index_cursor *cursor, struct buf *out);
-/* Calls item_compact on that item. After ITEM_GONE the caller must remove the key. */
+/* Calls item_compact on that item. After ITEM_GONE the caller must remove the key. `key` is
+ * a scratch buffer. */
 enum item_left index_compact(struct index *index,
-                             const struct index_cursor *cursor, int64_t rev);
+                             const struct index_cursor *cursor, int64_t rev,
+                             struct buf *key);
 
 /* ---- internal to index*.c ---- */
 
@@ -144,7 +147,7 @@ struct index_inner {
     uint32_t heads[INDEX_FANOUT - 1]; /* of the separators */
     struct index_sep *seps[INDEX_FANOUT - 1];
     struct index_node *children[INDEX_FANOUT];
-    uint32_t live[INDEX_FANOUT]; /* live keys below each child */
+    struct mvcc_usage below[INDEX_FANOUT]; /* each child */
 };
 
 #define INDEX_DEPTH_MAX 16
@@ -182,10 +185,11 @@ unsigned index_search(const struct index_leaf *leaf, struct bytes key,
 uint32_t index_head(struct bytes key, size_t skip);
 /* Returns the child that the key belongs to: the number of separators <= key. */
 unsigned index_child_for(const struct index_inner *inner, struct bytes key);
-/* Returns the number of live keys below the node. */
-uint32_t index_live(const struct index_node *node);
-/* Adds `delta` to the live counts along the path. */
-void index_add_live(const struct index_path *path, int delta);
+/* Returns the usage of all keys below the node. */
+struct mvcc_usage index_node_usage(const struct index_node *node);
+/* Updates the nodes along the path for a key whose usage has changed. */
+void index_change_usage(const struct index_path *path, struct mvcc_usage before,
+                        struct mvcc_usage after);
 /* Recomputes an inner node's prefix and heads for the enclosing separators. */
 void index_refence(struct index_inner *inner, const struct index_sep *lo,
                    const struct index_sep *hi);
@@ -207,6 +211,11 @@ static inline struct bytes index_rest(const struct index_leaf *leaf, unsigned i)
 {
     return bytes_of(leaf->data + leaf->starts[i],
                     leaf->starts[i + 1] - leaf->starts[i]);
+}
+
+static inline size_t index_key_len(const struct index_leaf *leaf, unsigned i)
+{
+    return leaf->node.skip + index_rest(leaf, i).len;
 }
 
 /* Returns whether the leaf is full; the caller must then split it. */

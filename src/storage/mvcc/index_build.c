@@ -89,7 +89,7 @@ static struct index_node *put_above(struct index_build *build, size_t from,
     inner->node = (struct index_node){.len = (uint16_t)(to - from)};
     for (size_t i = from; i < to; i++) {
         inner->children[i - from] = build->nodes[i];
-        inner->live[i - from] = index_live(build->nodes[i]);
+        inner->below[i - from] = index_node_usage(build->nodes[i]);
         if (i > from)
             inner->seps[i - from - 1] = build->seps[i];
     }

@@ -58,22 +58,22 @@ static void inner_insert(struct index_inner *inner, unsigned at,
     move_pointers(inner->seps + at + 1, inner->seps + at, n - 1 - at);
     move_pointers(inner->children + at + 2, inner->children + at + 1,
                   n - 1 - at);
-    memmove(inner->live + at + 2, inner->live + at + 1,
-            (n - 1 - at) * sizeof(inner->live[0]));
+    memmove(inner->below + at + 2, inner->below + at + 1,
+            (n - 1 - at) * sizeof(inner->below[0]));
     inner->seps[at] = split.sep;
     inner->children[at + 1] = split.right;
-    /* The right node's live keys were counted under the child that was
+    /* The right node's keys were counted under the child that was
      * split. */
-    inner->live[at + 1] = index_live(split.right);
-    inner->live[at] -= inner->live[at + 1];
+    inner->below[at + 1] = index_node_usage(split.right);
+    mvcc_usage_subtract(&inner->below[at], inner->below[at + 1]);
     inner->node.len++;
     index_refence(inner, lo, hi);
 }
 
-static void set_live(struct index_inner *inner)
+static void set_usage(struct index_inner *inner)
 {
     for (unsigned i = 0; i < inner->node.len; i++)
-        inner->live[i] = index_live(inner->children[i]);
+        inner->below[i] = index_node_usage(inner->children[i]);
 }
 
 static struct split split_inner(struct index *index, struct index_inner *left,
@@ -101,8 +101,8 @@ static struct split split_inner(struct index *index, struct index_inner *left,
     left->node.len = (uint16_t)mid;
     move_pointers(left->children, children, mid);
     move_pointers(left->seps, seps, mid - 1);
-    set_live(left);
-    set_live(right);
+    set_usage(left);
+    set_usage(right);
 
     index_refence(left, lo, seps[mid - 1]);
     index_refence(right, seps[mid - 1], hi);
@@ -132,32 +132,35 @@ static void hand_up(struct index *index, const struct index_path *path,
     root->children[0] = index->root;
     root->children[1] = split.right;
     root->seps[0] = split.sep;
-    set_live(root);
+    set_usage(root);
     index_refence(root, NULL, NULL);
     index->root = &root->node;
     index->memory += sizeof(*root);
 }
 
-/* `lease` applies only to a put; a tombstone has none. */
-static void add_revision(struct item *item, const struct item_rev *rev,
-                         int64_t lease)
+/* Adds a revision to the key that the finger is at. `lease` applies only to a put; a tombstone
+ * has none. */
+static void add_revision(struct index *index, const struct index_finger *key,
+                         const struct item_rev *rev, int64_t lease)
 {
+    union item_ref *ref = &key->leaf->refs[key->at];
+    size_t key_len = index_key_len(key->leaf, key->at);
+    struct item room;
+    struct item *item = item_inspect(ref, &room);
+    struct mvcc_usage before = item_usage(item, key_len);
+
+    if (item->tombstone != rev->tombstone)
+        key->leaf->live ^= (uint64_t)1 << key->at;
+    index->memory -= item_memory(ref);
     if (rev->tombstone) {
         item_tombstone(item, rev->main, rev->sub);
     } else {
         item_put(item, rev->main, rev->sub, rev->bytes);
         item_set_lease(item, lease);
     }
-}
-
-void index_put(struct index *index, struct item *item,
-               const struct item_rev *rev, int64_t lease)
-{
-    const union item_ref ref = {.item = item};
-
-    index->memory -= item_memory(&ref);
-    add_revision(item, rev, lease);
-    index->memory += item_memory(&ref);
+    index_change_usage(&key->path, before, item_usage(item, key_len));
+    item_keep(ref, item);
+    index->memory += item_memory(ref);
 }
 
 static void add_key(struct index *index, const struct index_path *path,
@@ -165,7 +168,7 @@ static void add_key(struct index *index, const struct index_path *path,
                     const struct item *item)
 {
     index_leaf_insert(index, leaf, at, key, item);
-    index_add_live(path, !item->tombstone);
+    index_change_usage(path, (struct mvcc_usage){0}, item_usage(item, key.len));
     if (index_leaf_full(leaf))
         hand_up(index, path,
                 split_leaf(index, leaf, at, path->lo[path->depth],
@@ -175,48 +178,30 @@ static void add_key(struct index *index, const struct index_path *path,
 bool index_add(struct index *index, struct bytes key,
                const struct item_rev *rev, int64_t lease)
 {
-    struct index_path path;
-    struct index_leaf *leaf = index_descend(index, key, &path);
+    struct index_finger finger;
     bool found;
-    unsigned at = index_search(leaf, key, &found);
-    union item_ref *ref = &leaf->refs[at];
-    struct item room = item_of(rev);
-    struct item *item;
-    bool was_live;
 
+    finger.leaf = index_descend(index, key, &finger.path);
+    finger.at = index_search(finger.leaf, key, &found);
     if (!found) {
-        item_set_lease(&room, lease);
-        add_key(index, &path, leaf, at, key, &room);
+        struct item item = item_of(rev);
+
+        item_set_lease(&item, lease);
+        add_key(index, &finger.path, finger.leaf, finger.at, key, &item);
         return true;
     }
-    item = item_inspect(ref, &room);
-    was_live = !item->tombstone;
-    if (rev->tombstone && !was_live)
+    if (rev->tombstone && (finger.leaf->live >> finger.at & 1) == 0)
         return false;
-    index->memory -= item_memory(ref);
-    add_revision(item, rev, lease);
-    item_keep(ref, item);
-    index->memory += item_memory(ref);
-    if (was_live == rev->tombstone) {
-        leaf->live ^= (uint64_t)1 << at;
-        index_add_live(&path, rev->tombstone ? -1 : 1);
-    }
+    add_revision(index, &finger, rev, lease);
     return true;
 }
 
 void index_finger_delete(struct index *index, const struct index_finger *finger,
                          int64_t main, uint32_t sub)
 {
-    union item_ref *ref = &finger->leaf->refs[finger->at];
-    struct item room;
-    struct item *item = item_inspect(ref, &room);
+    const struct item_rev rev = {.main = main, .sub = sub, .tombstone = true};
 
-    index->memory -= item_memory(ref);
-    item_tombstone(item, main, sub);
-    item_keep(ref, item);
-    index->memory += item_memory(ref);
-    finger->leaf->live ^= (uint64_t)1 << finger->at;
-    index_add_live(&finger->path, -1);
+    add_revision(index, finger, &rev, 0);
 }
 
 /* Merges `right` into `left`, and frees it. `lo` and `hi` are the separators
@@ -244,8 +229,8 @@ static void merge_inner(struct index *index, struct index_inner *left,
     left->seps[n - 1] = sep;
     move_pointers(left->seps + n, right->seps, right->node.len - 1u);
     move_pointers(left->children + n, right->children, right->node.len);
-    memcpy(left->live + n, right->live,
-           right->node.len * sizeof(right->live[0]));
+    memcpy(left->below + n, right->below,
+           right->node.len * sizeof(right->below[0]));
     left->node.len = (uint16_t)(n + right->node.len);
     index->memory -= sizeof(*right);
     free(right);
@@ -286,9 +271,9 @@ static void merge_children(struct index *index, const struct index_path *path,
             (n - 2 - i) * sizeof(parent->heads[0]));
     move_pointers(parent->children + i + 1, parent->children + i + 2,
                   n - 2 - i);
-    parent->live[i] += parent->live[i + 1];
-    memmove(parent->live + i + 1, parent->live + i + 2,
-            (n - 2 - i) * sizeof(parent->live[0]));
+    mvcc_usage_add(&parent->below[i], parent->below[i + 1]);
+    memmove(parent->below + i + 1, parent->below + i + 2,
+            (n - 2 - i) * sizeof(parent->below[0]));
     parent->node.len--;
 }
 
@@ -325,9 +310,12 @@ void index_remove(struct index *index, struct bytes key)
     struct index_leaf *leaf = index_descend(index, key, &path);
     bool found;
     unsigned at = index_search(leaf, key, &found);
+    struct item room;
 
     CHECK(found);
-    index_add_live(&path, -(int)(leaf->live >> at & 1));
+    index_change_usage(
+        &path, item_usage(item_inspect(&leaf->refs[at], &room), key.len),
+        (struct mvcc_usage){0});
     index->memory -= item_memory(&leaf->refs[at]);
     item_drop(&leaf->refs[at]);
     index_leaf_remove(index, leaf, at);
@@ -335,22 +323,33 @@ void index_remove(struct index *index, struct bytes key)
 }
 
 enum item_left index_compact(struct index *index,
-                             const struct index_cursor *cursor, int64_t rev)
+                             const struct index_cursor *cursor, int64_t rev,
+                             struct buf *key)
 {
     union item_ref *ref = &cursor->leaf->refs[cursor->at - 1];
+    size_t key_len = index_key_len(cursor->leaf, cursor->at - 1);
     struct item room;
     struct item *item = item_inspect(ref, &room);
+    struct mvcc_usage before;
+    struct mvcc_usage after;
+    struct index_path path;
     enum item_left left;
-    size_t before;
 
     /* A key that was put only once has no revision to drop. */
     if (item_is_once(ref))
         return item->main <= rev ? ITEM_KEPT : ITEM_NEWER;
-    before = item_memory(ref);
+    before = item_usage(item, key_len);
+    index->memory -= item_memory(ref);
     left = item_compact(item, rev);
+    after = item_usage(item, key_len);
     if (left == ITEM_KEPT)
         item_keep(ref, item);
     index->memory += item_memory(ref);
-    index->memory -= before;
+    if (after.history_bytes != before.history_bytes) {
+        key->len = 0;
+        index_key(cursor, key);
+        (void)index_descend(index, bytes_of(key->data, key->len), &path);
+        index_change_usage(&path, before, after);
+    }
     return left;
 }

@@ -19,6 +19,7 @@ struct counters {
     _Atomic uint64_t deletes;
     _Atomic uint64_t txns;
     _Atomic uint64_t put_bytes;
+    _Atomic uint64_t added_bytes; /* see mvcc_added_bytes */
     /* Records since the checkpoint that was loaded at startup. */
     _Atomic uint64_t records;
     _Atomic int64_t keys; /* live keys */
@@ -30,6 +31,7 @@ struct txn {
     uint32_t deletes;
     uint32_t ranges;
     uint64_t put_bytes;
+    uint64_t record_bytes;
     struct mvcc_span span; /* first.data is NULL before the first change */
     struct mvcc_change *changes;
     size_t len;

@@ -2,6 +2,7 @@
 #include "item.h"
 
 #include "chorad/base/check.h"
+#include "record.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,10 +22,12 @@ struct __attribute__((packed, aligned(4))) past {
 /* The revisions before the item's newest, in ascending order. There are none if
  * the history exists only to hold a lease. */
 struct history {
-    int64_t lease;   /* of the newest revision; 0: none */
-    int64_t created; /* of the oldest generation */
-    int64_t base;    /* revisions of that generation before at[0] */
-    uint32_t first;  /* entries of at[] in that generation */
+    int64_t lease;       /* of the newest revision; 0: none */
+    int64_t created;     /* of the oldest generation */
+    int64_t base;        /* revisions of that generation before at[0] */
+    uint64_t bytes;      /* the sum over at[] */
+    uint32_t tombstones; /* in at[] */
+    uint32_t first;      /* entries of at[] in that generation */
     uint32_t len;
     uint32_t cap;
     struct past at[];
@@ -116,6 +119,23 @@ size_t item_memory(const union item_ref *ref)
     return size;
 }
 
+struct mvcc_usage item_usage(const struct item *item, size_t key_len)
+{
+    struct mvcc_usage usage = {!item->tombstone,
+                               item->tombstone ? 0 : item->bytes, 0};
+    uint64_t tombstones = item->tombstone;
+
+    if (has_only_put(item)) {
+        usage.history_bytes = only_put_of(item).bytes;
+    } else if (item->older != NULL) {
+        usage.history_bytes = item->older->bytes;
+        tombstones += item->older->tombstones;
+    }
+    if (tombstones > 0)
+        usage.history_bytes += tombstones * record_tombstone_bytes(key_len);
+    return usage;
+}
+
 /* ---- revisions ---- */
 
 /* Moves the item's newest revision into the history. */
@@ -153,6 +173,8 @@ static void push_newest(struct item *item)
         .pos = oldest ? 0 : (uint32_t)(item->version - 1) & 0x7fffffff,
         .tombstone = item->tombstone};
     h->len++;
+    h->bytes += item->bytes;
+    h->tombstones += item->tombstone;
     if (oldest)
         h->first++;
     item->older = h;
@@ -369,6 +391,10 @@ static void drop_oldest(struct item *item, uint32_t n)
         free(h);
         item->older = NULL;
         return;
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        h->bytes -= h->at[i].bytes;
+        h->tombstones -= h->at[i].tombstone;
     }
     if (n == h->len)
         h->len = 0;

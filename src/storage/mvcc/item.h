@@ -11,7 +11,7 @@
 #ifndef CHORAD_MVCC_ITEM_H
 #define CHORAD_MVCC_ITEM_H
 
-#include "chorad/base/mem.h"
+#include "chorad/mvcc.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -132,6 +132,9 @@ void item_keep(union item_ref *ref, const struct item *item);
 void item_drop(union item_ref *ref);
 /* Returns the item's heap memory, including the allocator's overhead. */
 size_t item_memory(const union item_ref *ref);
+
+/* Returns the bytes of the item's records, without a scan of its history. */
+struct mvcc_usage item_usage(const struct item *item, size_t key_len);
 
 /* Append a revision that is newer than all others: a put, initially without a lease, or
  * a tombstone on a live key. */

@@ -51,6 +51,16 @@ static double read_compacted(void *arg)
     return (double)mvcc_compacted(arg);
 }
 
+static double read_live_bytes(void *arg)
+{
+    return (double)mvcc_total_usage(arg).live_bytes;
+}
+
+static double read_history_bytes(void *arg)
+{
+    return (double)mvcc_total_usage(arg).history_bytes;
+}
+
 static const struct {
     enum metric_type type;
     const char *name;
@@ -73,6 +83,11 @@ static const struct {
      "The newest revision.", read_current_rev},
     {METRIC_GAUGE, "etcd_debugging_mvcc_compact_revision",
      "The revision of the newest compaction.", read_compacted},
+    {METRIC_GAUGE, "chorad_mvcc_live_bytes",
+     "Bytes of the newest records of all live keys.", read_live_bytes},
+    {METRIC_GAUGE, "chorad_mvcc_history_bytes",
+     "Bytes of older revisions and deleted keys, which a compaction removes.",
+     read_history_bytes},
 };
 
 struct metric_histogram *metrics_index_pause_ms(void)

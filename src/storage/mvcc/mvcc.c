@@ -173,6 +173,8 @@ void mvcc_swap(struct mvcc *mvcc, struct mvcc *with, struct store *with_store)
     copy_i64(&mvcc->finished, &with->finished);
     copy_i64(&mvcc->revision, &with->revision);
     copy_i64(&mvcc->counters.keys, &with->counters.keys);
+    atomic_fetch_add(&mvcc->counters.added_bytes,
+                     mvcc_usage_bytes(index_node_usage(mvcc->index.root)));
     mvcc->scheduled = with->scheduled;
     atomic_store(&mvcc->compaction_failed, false);
     /* Switch the store under the index lock. A reader of the new index then

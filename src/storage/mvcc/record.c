@@ -96,6 +96,11 @@ void record_encode(struct record *record, const struct mvcc_fields *fields)
     CHECK(at <= record->scratch + sizeof(record->scratch));
 }
 
+size_t record_tombstone_bytes(size_t key_len)
+{
+    return key_len > 0 ? pb_len_size(FIELD_KEY, key_len) + key_len : 0;
+}
+
 struct bytes record_key(struct bytes record)
 {
     struct pb_reader r = {record.data, record.data + record.len};

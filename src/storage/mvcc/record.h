@@ -39,6 +39,9 @@ struct record {
  * it. */
 void record_encode(struct record *record, const struct mvcc_fields *fields);
 
+/* Returns the length of a tombstone's record. */
+size_t record_tombstone_bytes(size_t key_len);
+
 /* Returns the key of an encoded KeyValue, which must already be validated. */
 struct bytes record_key(struct bytes record);
 

@@ -233,7 +233,7 @@ int restore_index(struct mvcc *mvcc, mvcc_lease_cb lease, void *arg,
         rev = r.at.scheduled;
     *scheduled = r.at.scheduled;
     atomic_store(&mvcc->revision, rev);
-    atomic_store(&mvcc->counters.keys, index_live(mvcc->index.root));
+    atomic_store(&mvcc->counters.keys, index_node_usage(mvcc->index.root).keys);
     atomic_store(&mvcc->counters.records, r.records);
     return 0;
 }

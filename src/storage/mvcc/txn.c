@@ -38,6 +38,7 @@ void mvcc_txn_begin(struct mvcc *mvcc)
     txn->deletes = 0;
     txn->ranges = 0;
     txn->put_bytes = 0;
+    txn->record_bytes = 0;
 }
 
 /* Returns the revision of the next write. */
@@ -111,6 +112,7 @@ static struct tail_entry queue_record(struct mvcc *mvcc, struct rev_key at,
     if (txn->len < MVCC_LISTED_MAX)
         list_change(txn, at, tail_record(&entry));
     txn->len++;
+    txn->record_bytes += record.len;
     return entry;
 }
 
@@ -126,13 +128,10 @@ void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
                                  .lease = lease};
     struct tail_entry entry;
     struct item_rev put;
-    struct item *item;
+    const struct item *item;
     struct item room;
     bool live;
 
-    /* A live key's item stays valid after the lock is released: only this
-     * thread deletes keys, and a compaction removes only deleted keys from the
-     * index. */
     pthread_rwlock_rdlock(&mvcc->lock);
     item = index_find(&mvcc->index, key, &room);
     live = item != NULL && !item->tombstone;
@@ -153,10 +152,7 @@ void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
      * a reader that finds the revision in the index must find the record in the
      * tail. */
     pthread_rwlock_wrlock(&mvcc->lock);
-    if (live && item != &room)
-        index_put(&mvcc->index, item, &put, lease);
-    else
-        index_add(&mvcc->index, key, &put, lease);
+    index_add(&mvcc->index, key, &put, lease);
     tail_push(&mvcc->tail, &entry);
     pthread_rwlock_unlock(&mvcc->lock);
 
@@ -363,6 +359,7 @@ int64_t mvcc_txn_end(struct mvcc *mvcc)
     count_up(&mvcc->counters.puts, txn->puts);
     count_up(&mvcc->counters.deletes, txn->deletes);
     count_up(&mvcc->counters.put_bytes, txn->put_bytes);
+    count_up(&mvcc->counters.added_bytes, txn->record_bytes);
     count_up(&mvcc->counters.records, txn->len);
     count_up(&mvcc->own->ranges, txn->ranges);
     count_up(&mvcc->counters.txns,

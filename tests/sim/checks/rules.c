@@ -10,6 +10,7 @@
 #include "keys.h"
 #include "node/internal.h"
 #include "promises.h"
+#include "sizes.h"
 #include "system/disk.h"
 #include "system/member.h"
 #include "system/net.h"
@@ -558,6 +559,7 @@ void rules_step(struct life *life)
         raft_synced_index(life->node->engine.raft) >
         member_settings.first_members;
     promises_step(life);
+    sizes_step(life);
     /* No run gives the members different data, only damaged data. */
     SIM_RULE(
         alarms_list(life->node->domain.alarms, ALARM_CORRUPT, NULL, 0) == 0,
