@@ -78,7 +78,8 @@ chorad_module(query request mvcc HEADERS chorad/query.h state/query/encode.h
   state/query/txn_remainders.h state/query/view.h)
 chorad_module(apply query alarm)
 chorad_module(feed mvcc base)
-chorad_module(domain apply feed DIR machine)
+chorad_module(space auth mvcc base)
+chorad_module(domain apply feed space DIR machine)
 
 # The formats and rules that both a member and the commands use to protect a cluster.
 chorad_group(ops)
@@ -88,7 +89,7 @@ chorad_module(etcd_files data_dir snapshot cluster wal)
 chorad_module(identity data_dir base)
 chorad_module(recovery identity json)
 chorad_module(pki tls base)
-chorad_module(admin client cluster proto)
+chorad_module(admin client cluster space proto)
 chorad_module(host_identity)
 chorad_module(managed host_identity admin pki auth json
   HEADERS chorad/managed.h chorad/managed_admin.h)
@@ -182,6 +183,7 @@ chorad_module(cmd_certs cli managed DIR certs HEADERS cmd/certs.h)
 chorad_module(cmd_check offline lease auth DIR check HEADERS cmd/check.h)
 chorad_module(cmd_snapshot cmd_check replay DIR snapshot HEADERS cmd/snapshot.h)
 chorad_module(cmd_recover cmd_check recovery DIR recover HEADERS cmd/recover.h)
+chorad_module(cmd_space cli member_status DIR space HEADERS cmd/space.h)
 chorad_module(cmd_doctor cmd_check doctor member_status curl_client managed
   DIR doctor HEADERS cmd/doctor.h)
 chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
@@ -189,7 +191,7 @@ chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
 chorad_module(cmd_cluster cmd_snapshot cmd_backup managed app objstore filter quota_fit
   DIR cluster HEADERS cmd/cluster.h)
 chorad_module(tool cmd_snapshot cmd_hashkv cmd_defrag cmd_export cmd_certs cmd_recover
-  cmd_cluster cmd_doctor undo app)
+  cmd_cluster cmd_doctor cmd_space undo app)
 
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/cmd/main.c)
   add_executable(chorad src/cmd/main.c)

@@ -1,4 +1,4 @@
-/* Changes the membership and the users of a running cluster through the etcd v3 API. The
+/* Changes the membership, the users and the limits of a running cluster through the etcd v3 API. The
  * members may be chorad or etcd.
  *
  * All functions block. A request can execute twice, so every change is idempotent. Errors
@@ -13,7 +13,7 @@ struct admin;
 
 struct admin_config {
     /* The credentials and connection settings, borrowed until admin_close. Its endpoints
-     * are ignored. */
+     * are used only by admin_connect_configured. */
     const struct client_config *client;
     int64_t timeout_ns;          /* of each call, including its retries */
     const atomic_bool *canceled; /* optional, as in struct client_call */
@@ -28,11 +28,14 @@ struct admin *admin_new(const struct admin_config *config);
  * first is used. After an error, the earlier endpoints remain. */
 int admin_connect(struct admin *admin, const char *endpoints,
                   struct errmsg *msg);
+/* The same for the endpoints of the configuration. */
+int admin_connect_configured(struct admin *admin, struct errmsg *msg);
 /* Also frees all responses. Accepts NULL. */
 void admin_close(struct admin *admin);
 
-/* Calls a method such as "Cluster/MemberList". `type` and `response` are NULL if the
- * response is not needed. */
+/* Calls one of etcd's methods, such as "Cluster/MemberList", or the one with a whole path,
+ * such as "/chorad.Space/Usage". `type` and `response` are NULL if the response is not
+ * needed. */
 int admin_call(struct admin *admin, const char *method,
                const ProtobufCMessage *request,
                const ProtobufCMessageDescriptor *type,
@@ -67,8 +70,37 @@ struct admin_removal {
 int admin_remove(struct admin *admin, struct admin_removal *removal,
                  struct errmsg *msg);
 
+enum admin_support { ADMIN_UNKNOWN, ADMIN_IGNORES, ADMIN_ENFORCES };
+
+struct admin_verdict {
+    const char *name; /* of a member, or else its ID */
+    enum admin_support support;
+};
+
+/* Returns for each member whether it has a feature of member_status.h. Later calls may go to
+ * another endpoint. */
+int admin_check_feature(struct admin *admin, const char *feature,
+                        struct admin_verdict **out, size_t *count,
+                        struct errmsg *msg);
+
+/* ---- limits ---- */
+
+/* Sets the limit of a prefix, or removes it if `limit_bytes` is NULL. ERR_NOTFOUND: there
+ * was none to remove. */
+int admin_set_space_limit(struct admin *admin, struct bytes prefix,
+                          const uint64_t *limit_bytes, struct errmsg *msg);
+
 /* ---- users ---- */
 
+struct admin_names {
+    char **items;
+    size_t count;
+};
+
+int admin_list_roles(struct admin *admin, struct admin_names *out,
+                     struct errmsg *msg);
+int admin_delete_role(struct admin *admin, const char *name,
+                      struct errmsg *msg);
 int admin_add_role(struct admin *admin, const char *name, struct errmsg *msg);
 /* Adds a user with the root role. If `password` is empty, the user can authenticate only
  * with a certificate. An existing user keeps its password unless `resets_password`. */

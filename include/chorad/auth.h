@@ -234,9 +234,14 @@ int auth_role_grant(struct auth *auth, struct bytes name,
 int auth_role_revoke(struct auth *auth, struct bytes name, struct bytes key,
                      struct bytes end);
 
-/* ---- queries: the loop thread only ---- */
+/* ---- queries ---- */
 
 typedef void (*auth_name_cb)(void *arg, struct bytes name);
+
+/* Visits the roles whose names have the prefix, in name order. Any thread; `visit` must not
+ * call into this module. The other queries are for the loop thread only. */
+void auth_roles_with_prefix(struct auth *auth, const char *prefix,
+                            auth_name_cb visit, void *arg);
 
 /* Visit all users, or all roles, in name order. */
 void auth_users(const struct auth *auth, auth_name_cb visit, void *arg);

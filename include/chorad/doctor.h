@@ -37,6 +37,8 @@
     X(KEYS, "etcd_debugging_mvcc_keys_total", MAX, "")                         \
     X(REVISION, "etcd_debugging_mvcc_current_revision", MAX, "")               \
     X(COMPACTED, "etcd_debugging_mvcc_compact_revision", MAX, "")              \
+    X(LIVE_BYTES, "chorad_mvcc_live_bytes", MAX, "")                           \
+    X(HISTORY_BYTES, "chorad_mvcc_history_bytes", MAX, "")                     \
     X(DIALED_STREAMS, "chorad_peer_dialed_streams", MAX, "")                   \
     X(URLS_MATCH, "chorad_peer_urls_match", MAX, "")                           \
     X(PACKAGED, "chorad_packaged_service", MAX, "")                            \
@@ -200,6 +202,25 @@ struct doctor_users {
     size_t host_count;
 };
 
+#define DOCTOR_LARGEST_MAX 3
+#define DOCTOR_FULL_LIMITS_MAX 10
+
+struct doctor_prefix {
+    struct doctor_text name; /* as a word for a shell */
+    double bytes;            /* live and history */
+    double limit_bytes;
+};
+
+/* What chorad.Space/Usage has reported. It stays empty if no member has that service. */
+struct doctor_space {
+    struct doctor_prefix largest[DOCTOR_LARGEST_MAX];
+    size_t largest_count;
+    struct doctor_prefix
+        full[DOCTOR_FULL_LIMITS_MAX]; /* set by doctor_add_limit */
+    size_t full_count;
+    struct doctor_text error;
+};
+
 /* About 500 kB. Zeroed memory is an empty cluster. */
 struct doctor_cluster {
     struct doctor_member members[DOCTOR_MEMBERS_MAX];
@@ -217,6 +238,7 @@ struct doctor_cluster {
     int64_t hash_revision;
     struct doctor_text no_hashes; /* why HashKV failed; "": it was not called */
     struct doctor_sample sample;
+    struct doctor_space space;
     /* How the collector connects. The texts are borrowed, and may be NULL. */
     const char *
         etcdctl_variables; /* " NAME=WORD" for each flag that etcdctl needs too */
@@ -285,6 +307,12 @@ extern const char *const doctor_metric_names[];
 bool doctor_needs_sample(const struct doctor_member *member);
 /* Adds a record whose key and value have `bytes` together. */
 void doctor_add_to_sample(struct doctor_sample *sample, size_t bytes);
+
+/* Whether a finding will name the largest prefixes. Call it after adding the members' facts. */
+bool doctor_is_short_of_space(const struct doctor_cluster *cluster);
+/* Records a limit if its prefix is nearly full, unless there are too many of those. */
+void doctor_add_limit(struct doctor_space *space,
+                      const struct doctor_prefix *limit);
 
 /* ---- findings ---- */
 

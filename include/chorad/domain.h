@@ -6,6 +6,7 @@
 
 #include "chorad/apply.h"
 #include "chorad/feed.h"
+#include "chorad/space.h"
 
 struct domain_config {
     struct store_config store; /* without the directory and the callbacks */
@@ -37,6 +38,8 @@ struct domain {
     struct cluster *cluster;
     struct auth *auth;
     struct apply *apply; /* applies entries to all of these */
+    struct space_limits
+        *space_limits; /* NULL in a domain that is opened aside */
 };
 
 /* Called from the store's threads, with the domain's `arg`. */

@@ -123,7 +123,7 @@ struct rpc_service {
 
 #define RPC_PHASES 7
 
-/* A service's view of a call. It may modify only `state` and `phase_end_ns`. */
+/* A service's view of a call. It may modify only the fields for its own use. */
 struct rpc_call {
     const struct rpc_service *service;
     const struct rpc_method *method;
@@ -153,6 +153,7 @@ struct rpc_call {
     struct budget_account *account;
     /* For the service's use. */
     void *state;
+    const char *error_text;            /* for a later rpc_fail_text */
     uint64_t phase_end_ns[RPC_PHASES]; /* zeroed */
 };
 

@@ -9,7 +9,14 @@
 
 #define MEMBER_STATUS_PATH "/chorad/status"
 #define MEMBER_STATUS_BYTES_MAX ((size_t)16 << 10)
-#define MEMBER_STATUS_URLS_MAX 8
+#define MEMBER_STATUS_LIST_MAX 8
+
+/* The rules that a member enforces although etcd and older releases can store them. */
+#define FEATURE_SPACE_LIMITS "space-limits"
+#define MEMBER_STATUS_FEATURES                                                 \
+    {                                                                          \
+        FEATURE_SPACE_LIMITS                                                   \
+    }
 
 /* A member's part in --auto-defrag. */
 enum defrag_claim { DEFRAG_NONE, DEFRAG_WANTED, DEFRAG_CLAIMED };
@@ -38,6 +45,7 @@ struct member_status {
     const char *version; /* of etcd's API */
     const char *release; /* of chorad */
     const char *role;
+    const char *features[MEMBER_STATUS_LIST_MAX + 1]; /* ends with NULL */
 
     /* A member that is repairing its store reports none of the fields after these. */
     bool repairing;
@@ -52,7 +60,7 @@ struct member_status {
     uint64_t quota; /* 0: none */
     uint64_t started;
     uint64_t now;
-    const char *console_urls[MEMBER_STATUS_URLS_MAX + 1]; /* ends with NULL */
+    const char *console_urls[MEMBER_STATUS_LIST_MAX + 1]; /* ends with NULL */
     bool has_facts;
     double facts[DOCTOR_FACT_COUNT]; /* NAN: unknown */
     const char *details;             /* the text of a struct doctor_details */

@@ -60,6 +60,7 @@
 #include "chorad/node_calls.h"
 #include "chorad/node_config.h"
 #include "chorad/node_request.h"
+#include "chorad/space.h"
 #include "chorad/store.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -235,12 +236,13 @@ bool node_has_leader(const struct node *node);
  * have noticed yet. Any thread. */
 bool node_is_failing_over(const struct node *node);
 
-/* The node owns these five. The pointers stay valid until node_close. */
+/* The node owns these six. The pointers stay valid until node_close. */
 struct mvcc *node_mvcc(struct node *node);
 struct store *node_store(struct node *node);
 struct alarms *node_alarms(struct node *node);
 struct feed *node_feed(struct node *node);
 struct auth *node_auth(struct node *node);
+struct space_limits *node_space_limits(struct node *node);
 
 /* Loop only. Installing a snapshot replaces both, so do not keep the pointers. */
 struct lessor *node_lessor(struct node *node);

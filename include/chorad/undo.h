@@ -54,10 +54,6 @@ enum undo_action undo_plan(const struct undo_key *key, int64_t until_revision);
  * written since the target revision must be identical there. */
 bool undo_is_consistent(const struct undo_key *key, int64_t target_revision);
 
-/* Appends the end of the range of keys with this prefix. A single zero byte
- * means that the range has no end. */
-void undo_prefix_end(struct buf *out, struct bytes prefix);
-
 /* ---- sources ---- */
 
 /* The keys under the prefix at one revision, in ascending order. */

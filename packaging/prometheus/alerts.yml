@@ -98,6 +98,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is above 80% of its quota, or will reach the quota within 4 hours."
           runbook: docs/monitoring.md#choradquotaforecast
+      # A large put is refused long before the prefix is nearly full.
+      - alert: ChoradSpaceLimit
+        expr: |
+          max by (job, prefix) (chorad_space_used_bytes / (chorad_space_limit_bytes > 0)) > 0.9
+          or
+          sum by (job, prefix) (increase(chorad_space_refused_writes_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The prefix {{ $labels.prefix }} of {{ $labels.job }} is above 90% of its limit, or writes there are refused."
+          runbook: docs/monitoring.md#choradspacelimit
       - alert: ChoradAlarm
         expr: max by (job, alarm) (chorad_alarm_active) == 1
         labels: {severity: critical}

@@ -1,7 +1,9 @@
 /* Appends JSON values to a buffer. */
 #include "chorad/base/json_writer.h"
 
+#include "chorad/base/base64.h"
 #include "chorad/base/check.h"
+#include "chorad/base/quote.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -103,4 +105,18 @@ void json_write_null(struct json_writer *w, const char *name)
 {
     begin_value(w, name);
     buf_printf(w->out, "null");
+}
+
+void json_write_key(struct json_writer *w, const char *name, const char *name64,
+                    struct bytes key)
+{
+    struct buf encoded = {0};
+
+    if (quote_is_printable(key)) {
+        json_write_bytes(w, name, key);
+        return;
+    }
+    base64_encode(&encoded, BASE64_PADDED, key);
+    json_write_bytes(w, name64, bytes_of(encoded.data, encoded.len));
+    buf_close(&encoded);
 }

@@ -1,4 +1,4 @@
-/* Chooses the prefix under which a key is counted. */
+/* Chooses the prefix under which a key is counted, and finds the end of a prefix's range. */
 #include "chorad/base/key_prefix.h"
 
 #include <string.h>
@@ -38,4 +38,18 @@ struct bytes key_prefix(struct bytes key, size_t max)
         return bytes_of(key.data, flat_prefix_len(key, len));
     second = through_slash(key.data, first, len);
     return bytes_of(key.data, second != 0 ? second : first);
+}
+
+void key_prefix_end(struct buf *out, struct bytes prefix)
+{
+    size_t len = prefix.len;
+    uint8_t last = 0;
+
+    while (len > 0 && prefix.data[len - 1] == UINT8_MAX)
+        len--;
+    if (len > 0) {
+        buf_append(out, prefix.data, len - 1);
+        last = (uint8_t)(prefix.data[len - 1] + 1);
+    }
+    buf_append(out, &last, 1);
 }

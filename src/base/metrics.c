@@ -129,8 +129,23 @@ void metric_read(enum metric_type type, const char *name, const char *help,
     pthread_mutex_unlock(&families_lock);
 }
 
+void metric_list(enum metric_type type, const char *name, const char *help,
+                 metric_list_cb list, void *arg)
+{
+    struct family *family;
+
+    CHECK(type == METRIC_COUNTER || type == METRIC_GAUGE);
+    pthread_mutex_lock(&families_lock);
+    family = get_family(name, help, type);
+    family->list = list;
+    family->list_arg = arg;
+    pthread_mutex_unlock(&families_lock);
+}
+
 static void forget_in(struct family *family, const void *arg)
 {
+    if (family->list_arg == arg)
+        family->list = NULL;
     for (struct series *s = family->series; s != NULL; s = s->next) {
         if (s->source.read != NULL && s->source.arg == arg)
             s->forgotten = true;

@@ -41,6 +41,8 @@ struct family {
     const char *help;
     enum metric_type type;
     struct series *series;
+    metric_list_cb list; /* supplies further series, or NULL */
+    void *list_arg;
     struct family *next;
 };
 

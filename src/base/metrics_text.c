@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
 
 static void append_text(struct buf *out, const char *s)
@@ -127,22 +128,47 @@ static void put_family_head(struct buf *out, const struct family *family)
     append_text(out, "\n");
 }
 
+/* A family that is being printed. */
+struct metric_series_list {
+    struct buf *out;
+    const struct family *family;
+    bool has_head;
+};
+
+/* Prints the header with the first series, so that a family without any is omitted. */
+static void begin_series(struct metric_series_list *list)
+{
+    if (!list->has_head)
+        put_family_head(list->out, list->family);
+    list->has_head = true;
+}
+
+void metric_list_series(struct metric_series_list *list,
+                        struct metric_label label, double value)
+{
+    struct series s = {.metric.value = value,
+                       .n_labels = 1,
+                       .label_text = metrics_label_text(&label, 1)};
+
+    begin_series(list);
+    put_series(list->out, list->family->name, &s);
+    free(s.label_text);
+}
+
 void metrics_print_family(struct buf *out, const struct family *family)
 {
-    bool any = false;
+    struct metric_series_list list = {.out = out, .family = family};
 
     for (const struct series *s = family->series; s != NULL; s = s->next) {
         if (s->forgotten)
             continue;
-        /* Print the header with the first series, so that a family is omitted
-         * if metric_forget has hidden all its series. */
-        if (!any)
-            put_family_head(out, family);
-        any = true;
+        begin_series(&list);
         if (family->type == METRIC_SUMMARY)
             buf_printf(out, "%s_sum 0\n%s_count 0\n", family->name,
                        family->name);
         else
             put_series(out, family->name, s);
     }
+    if (family->list != NULL)
+        family->list(family->list_arg, &list);
 }

@@ -123,3 +123,12 @@ void quote_shell_word(struct buf *out, struct bytes bytes)
         append_escaped(out, bytes, '\'');
     }
 }
+
+char *quote_shell_text(struct bytes bytes)
+{
+    struct buf word = {0};
+
+    quote_shell_word(&word, bytes);
+    buf_append(&word, "", 1);
+    return (char *)word.data;
+}

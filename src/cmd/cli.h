@@ -100,6 +100,8 @@ struct options {
     const char *prefix;
     const char *to_time;
     const char *start_empty_after;
+    const char *separator;
+    uint64_t top;
     uint64_t to_revision;
     uint64_t until_revision;
     uint64_t days;
@@ -163,6 +165,7 @@ struct options {
 #define F_DOCTOR FLAG_GROUP(31)
 #define F_ETCDUTL FLAG_GROUP(32)   /* etcdutl's --timeout, ignored */
 #define F_NO_OUTPUT FLAG_GROUP(33) /* etcdutl's -w, ignored */
+#define F_SPACE FLAG_GROUP(38)
 
 struct flag_info {
     uint64_t flag; /* its group */

@@ -2,7 +2,7 @@
 #ifndef CHORAD_CMD_CONNECTION_H
 #define CHORAD_CMD_CONNECTION_H
 
-#include "chorad/client.h"
+#include "chorad/admin.h"
 #include "cmd/cli.h"
 
 struct tool_connection {
@@ -23,5 +23,13 @@ int tool_connection_find(struct tool_connection *connection,
 /* Explains --dir if the command has failed without credentials on a managed host. */
 void tool_connection_advise(const struct tool_connection *connection, int code);
 void tool_connection_close(struct tool_connection *connection);
+
+/* Returns an admin client that borrows the connection, and is not connected yet. */
+struct admin *tool_connection_admin(const struct tool_connection *connection);
+
+/* enforcement.c: prints a warning for each member that is not known to have the feature, and
+ * so to enforce `what`. Returns EXIT_OK if there is none, and otherwise EXIT_DAMAGED. */
+int tool_check_enforcement(struct admin *admin, const char *feature,
+                           const char *what);
 
 #endif

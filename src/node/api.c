@@ -275,6 +275,11 @@ struct auth *node_auth(struct node *node)
     return node->domain.auth;
 }
 
+struct space_limits *node_space_limits(struct node *node)
+{
+    return node->domain.space_limits;
+}
+
 struct lessor *node_lessor(struct node *node)
 {
     return node->domain.lessor;

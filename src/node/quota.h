@@ -2,7 +2,7 @@
  *
  * Terms
  *
- *   size     The high-water mark of the store's pages in use (store_size().total).
+ *   size     The high-water mark of the store's occupied pages (store_size().total).
  *            The quota applies to it, and only a defragmentation lowers it.
  *   cost     The bytes that a write is expected to add.
  *   round    One poll of the other voters' sizes, for the writes that did not fit.
@@ -36,6 +36,7 @@ struct quota {
     struct quota_check *check; /* allocated when the store first is full */
     _Atomic uint64_t quorum_room_bytes;
     uint64_t beside_etcd_warn_ns;
+    uint64_t history_check_ns;
     uint64_t limit_bytes; /* while compactions are unfinished; otherwise 0 */
     int64_t limit_rev;    /* of the compaction at which that limit was set */
     uint64_t waited_ms;   /* since an entry was last within that limit */

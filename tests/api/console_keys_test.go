@@ -314,19 +314,25 @@ func TestConsoleSpace(t *testing.T) {
 		c.put(fmt.Sprintf("/big/%03d", i%100), strings.Repeat("v", 92))
 		c.put("/small", "v")
 	}
-	items := itemsOf(c.ask("space", object{"prefix": "/", "budget_ms": 2000}))
-	got := fmt.Sprint(items)
-	want := "[map[bytes:10000 k:/big/ keys:100 past_bytes:20000] " +
-		"map[bytes:7 k:/small keys:1 past_bytes:700]]"
-	if got != want { // of 299 older versions 100 are looked at
+	c.put("/gone/key", strings.Repeat("v", 1000))
+	c.server.Etcdctl("del", "/gone/key").Expect(t, 0, "1")
+	answer := c.ask("space", object{"prefix": "/", "budget_ms": 2000})
+	got := fmt.Sprint(itemsOf(answer))
+	want := "[map[bytes:11237 k:/big/ keys:100 past_bytes:22173] " +
+		"map[bytes:20 k:/small keys:1 past_bytes:5690] map[bytes:0 k:/gone/ keys:0 past_bytes:1033]]"
+	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	// Long keys end the answer behind a megabyte of them.
+	if overhead := answer["overhead_bytes"].(float64); overhead+11237+22173+20+5690+1033 != answer["db_size"] {
+		t.Errorf("the figures do not add up: %v", answer)
+	}
+	// Long keys are cut off.
 	for i := range 30 {
 		c.put(fmt.Sprintf("long%d", i)+strings.Repeat("k", 100_000), "")
 	}
-	if n := len(itemsOf(c.ask("space", object{"prefix": "long", "budget_ms": 2000}))); n != 11 {
-		t.Errorf("%d rows with keys of 100 KB", n)
+	items := itemsOf(c.ask("space", object{"prefix": "long", "budget_ms": 2000}))
+	if len(items) != 30 || len(items[0]["k"].(string)) != 1024 {
+		t.Errorf("%d rows with keys of 100 KB", len(items))
 	}
 }
 

@@ -207,6 +207,10 @@ func TestAlertsFireAndClear(t *testing.T) {
 	if _, err := client.Get(timeout(t), "key"); err != nil {
 		t.Fatal(err)
 	}
+	// Only a prefix with a limit has the metrics of limits.
+	if _, err := client.RoleAdd(timeout(t), "space-limit:/limited/=1000"); err != nil {
+		t.Fatal(err)
+	}
 	checkMetricNames(t, lead)
 	server := startPrometheus(t, cluster)
 	server.awaitAlerts(t)

@@ -108,10 +108,13 @@ func TestCluster(t *testing.T) {
 // A store that is full: the page says so, shows what fills it, and leads the way out.
 func clusterFull(t *testing.T, members []*member) []*member {
 	members[0].fillUp()
+	members[0].call("/v3/auth/role/add", object{"name": "space-limit:/full/=4000000"})
 	u := visit(t, members[1], "#/keys")
 	u.see("Storage quota exceeded")
 	u.click("Free up space")
 	u.until(`document.querySelector(".scroll tbody")?.innerText.startsWith("/full/")`)
+	u.until(`/Overhead.*\nDatabase/s.test(document.querySelector(".scroll tfoot")?.innerText)`)
+	u.until(`document.querySelector("table.limits tbody")?.innerText.startsWith("/full/")`)
 	shoot(u, "full")
 	u.click("css:.steps li:nth-child(2) button")
 	u.click("Compact")

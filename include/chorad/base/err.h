@@ -25,6 +25,8 @@
     XX(UNSUPPORTED, -12, 12, "not supported")                                  \
     XX(CANCELED, -13, 1, "context canceled")                                   \
     XX(DEADLINE, -14, 4, "context deadline exceeded")                          \
+    /* A client gets this text, a colon and the details. */                    \
+    XX(SPACE_LIMIT, -15, 8, "chorad: space limit exceeded")                    \
     XX(EMPTY_KEY, -100, 3, "etcdserver: key is not provided")                  \
     XX(KEY_NOT_FOUND, -101, 3, "etcdserver: key not found")                    \
     XX(VALUE_PROVIDED, -102, 3, "etcdserver: value is provided")               \

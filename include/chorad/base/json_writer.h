@@ -26,6 +26,9 @@ void json_write_bytes(struct json_writer *w, const char *name,
                       struct bytes text);
 void json_write_string(struct json_writer *w, const char *name,
                        const char *text);
+/* Writes a printable key as the field `name`, and any other key as `name64`, in base64. */
+void json_write_key(struct json_writer *w, const char *name, const char *name64,
+                    struct bytes key);
 /* Writes an array. `list` ends with NULL; a NULL list is empty. */
 void json_write_strings(struct json_writer *w, const char *name,
                         const char *const *list);

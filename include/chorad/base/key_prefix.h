@@ -1,4 +1,4 @@
-/* Groups keys for statistics. */
+/* Groups keys by their prefixes. */
 #ifndef CHORAD_BASE_KEY_PREFIX_H
 #define CHORAD_BASE_KEY_PREFIX_H
 
@@ -15,5 +15,9 @@
  *
  * In the last case the result can be longer than `max`. */
 struct bytes key_prefix(struct bytes key, size_t max);
+
+/* Appends the end of the range of keys with this prefix. A single zero byte means that the
+ * range has no end. */
+void key_prefix_end(struct buf *out, struct bytes prefix);
 
 #endif

@@ -30,6 +30,12 @@ static inline struct bytes bytes_of_string(const char *text)
 /* Compares in memcmp order; a prefix sorts before the longer string. */
 int bytes_cmp(struct bytes a, struct bytes b);
 
+static inline bool bytes_has_prefix(struct bytes b, struct bytes prefix)
+{
+    return b.len >= prefix.len &&
+           bytes_cmp(bytes_of(b.data, prefix.len), prefix) == 0;
+}
+
 /* Disables glibc's fastbins, whose consolidation can stall a thread. Call it
  * before starting a second thread. */
 void mem_tune(void);

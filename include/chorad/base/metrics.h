@@ -52,7 +52,16 @@ struct metric_source {
 void metric_read(enum metric_type type, const char *name, const char *help,
                  const struct metric_label *labels, size_t n,
                  struct metric_source source);
-/* Unregisters all read callbacks with this `arg`. None of them runs after this
+/* metric_list registers a gauge or counter whose series come and go. At scrape time, the
+ * callback passes each to metric_list_series, in the order of their labels. It runs as a
+ * read callback does. Only metrics_print reports these series. */
+struct metric_series_list;
+typedef void (*metric_list_cb)(void *arg, struct metric_series_list *list);
+void metric_list(enum metric_type type, const char *name, const char *help,
+                 metric_list_cb list, void *arg);
+void metric_list_series(struct metric_series_list *list,
+                        struct metric_label label, double value);
+/* Unregisters all read and list callbacks with this `arg`. None of them runs after this
  * returns. */
 void metric_forget(void *arg);
 

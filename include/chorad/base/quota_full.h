@@ -1,7 +1,10 @@
-/* Defines the size from which a store counts as full. */
+/* Defines when a store counts as full, and when its history needs a compaction. */
 #ifndef CHORAD_BASE_QUOTA_FULL_H
 #define CHORAD_BASE_QUOTA_FULL_H
 
+#include "chorad/base/defaults.h"
+
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns 90 % of the quota. The rest is a reserve, because the sizes of healthy members
@@ -9,6 +12,24 @@
 static inline uint64_t quota_full_bytes(uint64_t quota_bytes)
 {
     return quota_bytes - quota_bytes / 10;
+}
+
+/* Returns whether the history takes over a quarter of the space that the live keys leave.
+ * Each is charged its share of the size in use, which includes the store's overhead.
+ * Without a quota, the default one stands in. */
+static inline bool quota_is_crowded_by_history(double quota_bytes,
+                                               double in_use_bytes,
+                                               double live_bytes,
+                                               double history_bytes)
+{
+    double history = history_bytes > 0 ? in_use_bytes * history_bytes /
+                                             (live_bytes + history_bytes)
+                                       : 0;
+    double quota = quota_bytes > 0 ? quota_bytes : (double)DEFAULT_QUOTA_BYTES;
+
+    /* A compaction that frees under a twentieth of the database is no remedy. */
+    return history > in_use_bytes / 20 &&
+           history > (quota - (in_use_bytes - history)) / 4;
 }
 
 #endif

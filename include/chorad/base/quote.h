@@ -21,5 +21,7 @@ void quote_bytes(struct buf *out, struct bytes bytes);
 /* Appends the bytes as one shell word, quoted only if necessary. Unprintable
  * bytes use the $'\xNN' form of bash. */
 void quote_shell_word(struct buf *out, struct bytes bytes);
+/* Returns that word. The caller frees the result. */
+char *quote_shell_text(struct bytes bytes);
 
 #endif

@@ -198,6 +198,9 @@ int view_range(struct job *job, struct span span, enum mvcc_want want,
 /* Counts those keys, and stops at about `enough`. */
 int view_count(struct job *job, struct span span, int64_t enough,
                int64_t *count);
+/* As view_range, for mvcc_visit_usage at `rev`. */
+int view_usage(struct job *job, struct span span, int64_t rev,
+               mvcc_usage_cb visit, void *arg);
 /* Sets `key` to the last readable key of the span, or empties it if there is none.
  * All keys of the span must begin with `prefix`. Among keys that share 512 bytes
  * after the prefix, the result may not be the last. */
@@ -211,6 +214,8 @@ int view_row(struct job *job, struct bytes key, struct json_object *row,
 int64_t view_compacted(const struct job *job);
 /* Returns whether the caller may read the key. */
 bool view_has(const struct job *job, struct bytes key);
+/* Returns whether the caller may read every key. */
+bool view_has_all(const struct job *job);
 /* Returns the key up to and including the first separator after the prefix. The
  * result's data is NULL if there is no such separator. */
 struct bytes view_folder(struct bytes prefix, struct bytes sep,

@@ -1,246 +1,128 @@
-/* Implements the `space` endpoint, which reports storage use by folder. It
- * counts the keys under a prefix until its time budget ends, and estimates
- * their size from a sample. */
+/* Implements the `space` endpoint, which reports the largest folders under a prefix, as
+ * "chorad space" does. It scans the index until its time budget ends. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "chorad/space.h"
 
 #define ROWS_MAX 100
-/* Records are sampled in runs of RUN_KEYS consecutive keys. The first key of
- * each folder is always sampled. The sampling interval aims at about READ_MAX
- * records in total. */
-#define RUN_KEYS 32
-#define READ_MAX 50000
-#define SPACE_COUNTED_MAX 10000000
-/* The most older versions that are counted for a key. */
-#define PAST_MAX 100
-
-struct folder {
-    char *key; /* malloc'ed; a folder's name ends with the separator */
-    size_t len;
-    int64_t keys;
-    int64_t read;
-    int64_t bytes; /* of the sampled keys, until end_folder scales it to all */
-    int64_t past_bytes;
-};
+#define KEYS_PER_CLOCK_READ 256
 
 struct space {
-    struct bytes prefix;
-    struct bytes sep;
+    struct space_folders folders;
     struct span span; /* the range left to scan */
     struct buf begin; /* storage for span.begin */
+    int64_t rev;      /* as requested; 0: the latest */
     uint64_t end_ns;
-    int64_t every; /* one run in this many is sampled */
-    int64_t run_left;
-    bool reading;
+    uint64_t keys;
     bool paused;
-    int64_t keys;
-    int64_t read;
-    struct folder now;
-    struct folder rows[ROWS_MAX];
-    size_t n;
 };
 
-/* ---- folders ------------------------------------------------------------- */
-
-static int compare_folders(const void *a, const void *b)
+static int add_key_to_space(void *arg, struct bytes key,
+                            struct mvcc_usage usage)
 {
-    const struct folder *x = a;
-    const struct folder *y = b;
-    int64_t of_x = x->bytes + x->past_bytes;
-    int64_t of_y = y->bytes + y->past_bytes;
+    struct job *job = arg;
+    struct space *space = job->state;
 
-    return (of_x < of_y) - (of_x > of_y);
-}
-
-/* Scales the current folder's sample to all of its keys, and keeps the folder
- * if it is among the ROWS_MAX largest. */
-static void end_folder(struct space *space)
-{
-    struct folder *now = &space->now;
-    struct folder *least = &space->rows[0];
-
-    if (now->keys == 0)
-        return;
-    if (now->read > 0) {
-        now->bytes = now->bytes * now->keys / now->read;
-        now->past_bytes = now->past_bytes * now->keys / now->read;
-    }
-    for (size_t i = 1; i < space->n; i++)
-        if (compare_folders(&space->rows[i], least) > 0)
-            least = &space->rows[i];
-    if (space->n < ROWS_MAX) {
-        space->rows[space->n++] = *now;
-    } else if (compare_folders(now, least) < 0) {
-        free(least->key);
-        *least = *now;
-    } else {
-        free(now->key);
-    }
-    *now = (struct folder){0};
-}
-
-/* Returns the name of the key's row: its folder, or else the key itself. */
-static struct bytes row_of(const struct space *space, struct bytes key)
-{
-    struct bytes folder = view_folder(space->prefix, space->sep, key);
-
-    return folder.data == NULL ? key : folder;
-}
-
-static void begin_folder(struct space *space, struct bytes name)
-{
-    end_folder(space);
-    space->now.key = mem_alloc(name.len + 1);
-    memcpy(space->now.key, name.data, name.len);
-    space->now.len = name.len;
-}
-
-/* ---- keys ---------------------------------------------------------------- */
-
-/* Stops the scan. It resumes at `key`, or after it if `behind` is set. */
-static int pause_at(struct space *space, struct bytes key, bool behind)
-{
+    space_folders_add(&space->folders, key, usage);
+    if (++space->keys % KEYS_PER_CLOCK_READ != 0 || !job_is_due(job))
+        return 0;
     space->begin.len = 0;
     buf_append(&space->begin, key.data, key.len);
-    if (behind)
-        buf_append(&space->begin, "", 1);
+    buf_append(&space->begin, "", 1);
     space->span.begin = bytes_of(space->begin.data, space->begin.len);
     space->paused = true;
     return MVCC_ENOUGH;
 }
 
-static void begin_run(struct space *space, bool reading)
-{
-    space->reading = reading;
-    space->run_left = reading ? RUN_KEYS : RUN_KEYS * (space->every - 1);
-}
-
-static int read_key(struct job *job, struct space *space,
-                    const struct mvcc_kv *kv)
-{
-    struct mvcc_kv older = *kv;
-    struct mvcc_fields fields;
-    int64_t bytes;
-    int n = 0; /* older versions, excluding tombstones, which are small */
-    int err = mvcc_decode(kv->record, &fields);
-
-    if (err < 0)
-        return err;
-    for (int i = 0; i < PAST_MAX; i++) {
-        if (mvcc_last_change(job->reader, kv->key, older.mod_rev - 1, &older) <
-            0)
-            break;
-        n += older.version > 0;
-    }
-    bytes = (int64_t)(kv->key.len + fields.value.len);
-    space->now.bytes += bytes;
-    space->now.past_bytes += bytes * n;
-    space->now.read++;
-    space->read++;
-    return 0;
-}
-
-static int count_key(void *arg, const struct mvcc_kv *kv)
-{
-    struct job *job = arg;
-    struct space *space = job->state;
-    struct bytes name = row_of(space, kv->key);
-    int err = 0;
-
-    if (space->now.keys == 0 ||
-        bytes_cmp(name, bytes_of(space->now.key, space->now.len)) != 0) {
-        /* A new folder needs a sample, so resume at this key with a run that
-         * reads records. */
-        if (!space->reading) {
-            begin_run(space, true);
-            return pause_at(space, kv->key, false);
-        }
-        begin_folder(space, name);
-    }
-    space->now.keys++;
-    space->keys++;
-    if (space->reading)
-        err = read_key(job, space, kv);
-    if (err < 0)
-        return err;
-    if (--space->run_left <= 0 && (space->every > 1 || !space->reading)) {
-        begin_run(space, !space->reading);
-        return pause_at(space, kv->key, true);
-    }
-    if ((space->reading || space->keys % 64 == 0) && job_is_due(job))
-        return pause_at(space, kv->key, true);
-    return 0;
-}
-
-/* ---- the request --------------------------------------------------------- */
-
 static int begin_space(struct job *job)
 {
     static const struct ask_limits budget = {1, BUDGET_MAX_MS, BUDGET_UNSET_MS};
     struct space *space = arena_zalloc(&job->arena, sizeof(*space));
-    int64_t keys;
 
     job->state = space;
     job->rev = ask_rev(job, "rev");
-    space->prefix = ask_bytes(job, "prefix");
-    space->sep = ask_text(job, "sep", "/");
+    if (job->rev < mvcc_revision(job->console->mvcc))
+        space->rev = job->rev;
+    space->folders.prefix = ask_bytes(job, "prefix");
+    space->folders.separator = ask_text(job, "sep", "/");
+    space->folders.rows_max = ROWS_MAX;
     space->end_ns = clock_mono_ns() +
                     (uint64_t)ask_number(job, "budget_ms", budget) * NS_PER_MS;
-    if (job->err < 0)
-        return job->err;
-    space->span = span_of_prefix(&job->arena, space->prefix);
-    job->err = view_count(job, space->span, SPACE_COUNTED_MAX, &keys);
-    space->every = keys / READ_MAX + 1;
-    begin_run(space, true);
+    space->span = span_of_prefix(&job->arena, space->folders.prefix);
     return job->err;
 }
 
-static void json_out_share(struct json_object *response,
-                           const struct space *space)
+static void json_out_usage(struct json_object *row, struct mvcc_usage usage)
 {
-    char text[16];
-    double share =
-        space->keys > 0 ? (double)space->read / (double)space->keys : 1;
+    json_out_int(row, "keys", (int64_t)usage.keys);
+    json_out_int(row, "bytes", (int64_t)usage.live_bytes);
+    json_out_int(row, "past_bytes", (int64_t)usage.history_bytes);
+}
 
-    (void)snprintf(text, sizeof(text), "%.3f", share);
-    json_object_object_add(response, "sampled",
-                           json_object_new_double_s(share, text));
+struct limit_list {
+    const struct job *job;
+    struct json_object *list;
+};
+
+static void json_out_limit(void *arg, const struct space_limit *limit)
+{
+    const struct limit_list *limits = arg;
+    struct json_object *row;
+
+    if (!view_has(limits->job, limit->prefix))
+        return;
+    row = json_out_item(limits->list);
+    json_out_bytes(row, "k", "k64", limit->prefix);
+    json_out_int(row, "limit_bytes", (int64_t)limit->limit_bytes);
+    json_out_int(row, "used_bytes", (int64_t)limit->used_bytes);
+}
+
+static void json_out_folders(struct json_object *response,
+                             const struct space_folders *folders)
+{
+    struct json_object *list = json_out_list(response, "items");
+    struct json_object *smaller = json_out_object(response, "smaller");
+
+    for (size_t i = 0; i < folders->n; i++) {
+        const struct buf *name = &folders->rows[i].name;
+        struct json_object *row = json_out_item(list);
+
+        json_out_bytes(row, "k", "k64", bytes_of(name->data, name->len));
+        json_out_usage(row, folders->rows[i].usage);
+    }
+    json_out_int(smaller, "rows", (int64_t)folders->smaller_rows);
+    json_out_usage(smaller, folders->smaller);
 }
 
 static void json_out_space(struct job *job, struct space *space)
 {
     struct node *node = job->console->config.node;
-    struct store_size size = store_size(node_store(node));
-    struct json_object *list;
-    size_t bytes = 0;
+    struct json_object *response = job->response;
+    struct limit_list limits = {.job = job};
+    struct space_remainder rest;
 
-    end_folder(space);
-    qsort(space->rows, space->n, sizeof(space->rows[0]), compare_folders);
-    json_out_int(job->response, "rev", job->rev);
-    json_out_int(job->response, "db_size", (int64_t)size.total);
-    json_out_int(job->response, "db_in_use", (int64_t)size.in_use);
-    json_out_int(job->response, "quota",
-                 (int64_t)node_status(node).quota_bytes);
-    json_out_share(job->response, space);
-    if (space->paused)
-        json_out_true(job->response, "at_least", true);
-    list = json_out_list(job->response, "items");
-    for (size_t i = 0; i < space->n && bytes <= RESPONSE_KEY_BYTES; i++) {
-        const struct folder *folder = &space->rows[i];
-        struct json_object *row = json_out_item(list);
-
-        bytes += folder->len;
-        json_out_bytes(row, "k", "k64", bytes_of(folder->key, folder->len));
-        json_out_int(row, "keys", folder->keys);
-        json_out_int(row, "bytes", folder->bytes);
-        json_out_int(row, "past_bytes", folder->past_bytes);
+    space_folders_end(&space->folders);
+    rest = space_remainder(node_mvcc(node), node_store(node), &space->folders);
+    json_out_int(response, "rev", job->rev);
+    json_out_int(response, "db_size", (int64_t)rest.size.total);
+    json_out_int(response, "db_in_use", (int64_t)rest.size.in_use);
+    json_out_int(response, "quota", (int64_t)node_status(node).quota_bytes);
+    /* No figure is sampled, but programs may read the field. */
+    json_object_object_add(response, "sampled",
+                           json_object_new_double_s(1, "1.000"));
+    json_out_folders(response, &space->folders);
+    /* Keys that were not scanned or may not be read would count as overhead. */
+    if (space->paused) {
+        json_out_true(response, "at_least", true);
+    } else if (view_has_all(job)) {
+        json_out_usage(json_out_object(response, "outside"), rest.outside);
+        json_out_int(response, "overhead_bytes", (int64_t)rest.overhead_bytes);
     }
+    limits.list = json_out_list(response, "limits");
+    space_limits_visit(node_space_limits(node), space->folders.prefix,
+                       json_out_limit, &limits);
 }
 
 int space_run(struct job *job)
@@ -251,14 +133,10 @@ int space_run(struct job *job)
     if (err < 0)
         return err;
     space = job->state;
-    do {
-        space->paused = false;
-        err = view_range(job, space->span,
-                         space->reading ? MVCC_RECORDS : MVCC_KEYS, count_key,
-                         job);
-        if (err < 0)
-            return err;
-    } while (space->paused && !job_is_due(job));
+    space->paused = false;
+    err = view_usage(job, space->span, space->rev, add_key_to_space, job);
+    if (err < 0)
+        return err;
     job->goes_on = space->paused && clock_mono_ns() < space->end_ns;
     if (!job->goes_on)
         json_out_space(job, space);
@@ -269,8 +147,6 @@ void space_end(struct job *job)
 {
     struct space *space = job->state;
 
-    free(space->now.key);
-    for (size_t i = 0; i < space->n; i++)
-        free(space->rows[i].key);
+    space_folders_close(&space->folders);
     buf_close(&space->begin);
 }

@@ -53,10 +53,4 @@ static inline bool span_has(struct span span, struct bytes key)
 /* Returns whether `span` contains all of `inside`. */
 bool span_covers(struct span span, struct span inside);
 
-static inline bool begins_with_bytes(struct bytes b, struct bytes prefix)
-{
-    return b.len >= prefix.len &&
-           bytes_cmp(bytes_of(b.data, prefix.len), prefix) == 0;
-}
-
 #endif

@@ -211,7 +211,7 @@ static void ask_last(struct job *job, struct tree *tree)
 
     if (!ask_bool(job, "last"))
         return;
-    if (before.len > 0 && !begins_with_bytes(before, tree->prefix))
+    if (before.len > 0 && !bytes_has_prefix(before, tree->prefix))
         ask_refuse(job, "before", "a key or folder under the prefix");
     if (before.len > 0)
         tree->span.end = before;
@@ -236,7 +236,7 @@ static int begin_tree(struct job *job)
     tree->span = span_of_prefix(&job->arena, tree->prefix);
     tree->left = TREE_COUNTED_MAX;
     tree->paged = after.len > 0;
-    if (tree->paged && !begins_with_bytes(after, tree->prefix))
+    if (tree->paged && !bytes_has_prefix(after, tree->prefix))
         ask_refuse(job, "after", "a key or folder under the prefix");
     if (!tree->paged)
         ask_last(job, tree);

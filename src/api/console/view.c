@@ -39,6 +39,25 @@ int view_range(struct job *job, struct span span, enum mvcc_want want,
     return err;
 }
 
+int view_usage(struct job *job, struct span span, int64_t rev,
+               mvcc_usage_cb visit, void *arg)
+{
+    struct span piece;
+    int err = 0;
+
+    while (err == 0 && !ends_before_all(span) &&
+           spans_cut(&job->caller.readable, span, &piece)) {
+        struct mvcc_range range = {
+            .key = piece.begin, .end = end_of(piece.end), .rev = rev};
+
+        err = mvcc_visit_usage(job->reader, &range, visit, arg);
+        if (piece.end.len == 0)
+            break;
+        span.begin = piece.end;
+    }
+    return err;
+}
+
 int view_count(struct job *job, struct span span, int64_t enough,
                int64_t *count)
 {
@@ -162,6 +181,15 @@ int64_t view_compacted(const struct job *job)
     int64_t rev = mvcc_compacted(job->console->mvcc);
 
     return rev > 0 ? rev : 0;
+}
+
+bool view_has_all(const struct job *job)
+{
+    const struct spans *readable = &job->caller.readable;
+
+    return readable->n == 1 &&
+           span_covers(readable->items[0],
+                       (struct span){.begin = bytes_of("", 1)});
 }
 
 struct bytes view_folder(struct bytes prefix, struct bytes sep,

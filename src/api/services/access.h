@@ -50,6 +50,10 @@ static inline int access_txn(const struct rpc_call *call,
     return call_auth_on(call) ? access_ask_txn(call, req, access) : 0;
 }
 
+/* Checks that the caller may make the put, except for the keys of its lease. */
+int access_put(const struct rpc_call *call,
+               const Etcdserverpb__PutRequest *req);
+
 /* Requests access to everything, which requires root. False: the call has been
  * failed. */
 bool access_all(struct rpc_call *call, struct access *access);

@@ -1,4 +1,5 @@
-/* Declares the services for operators: Cluster, Maintenance, Health and Backup. */
+/* Declares the services for operators: Cluster, Maintenance, Health, and chorad's
+ * own Backup, Space and Members. */
 #ifndef CHORAD_SERVICES_ADMIN_H
 #define CHORAD_SERVICES_ADMIN_H
 
@@ -8,6 +9,8 @@ extern const struct rpc_service service_cluster;
 extern const struct rpc_service service_maintenance;
 extern const struct rpc_service service_health;
 extern const struct rpc_service service_backup;
+extern const struct rpc_service service_space;
+extern const struct rpc_service service_members;
 
 /* The state of these services, shared by all shards. */
 struct admin_service;

@@ -74,6 +74,7 @@ struct services {
     struct mvcc *mvcc;
     struct auth *auth;
     const atomic_bool *auth_on;
+    struct space_limits *space_limits;
     /* Created on first use. The last index is 0 for failure and 1 for success. */
     struct metric_histogram *_Atomic took[SERVICE_TYPES][2];
     struct metric_histogram *_Atomic range_took[2];
@@ -292,6 +293,15 @@ void call_ask_room(struct rpc_call *call, uint64_t cost,
  * with ERR_NO_SPACE, or calls `open` again. */
 bool call_within_quota(struct rpc_call *call, uint64_t cost,
                        void (*open)(struct rpc_call *call));
+
+/* ---- space_limits.c: the limits of prefixes ---- */
+
+/* Check a valid request before it is proposed. ERR_SPACE_LIMIT, or the error of the
+ * permission check if the caller may not make that write anyway. */
+int call_admit_put(struct rpc_call *call, const Etcdserverpb__PutRequest *req);
+int call_admit_txn(struct rpc_call *call, const Etcdserverpb__TxnRequest *req);
+/* As rpc_fail, but gives ERR_SPACE_LIMIT the text that names the prefix and the limit. */
+void call_fail(struct rpc_call *call, int err);
 
 /* ---- metrics.c: request latency ---- */
 

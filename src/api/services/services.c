@@ -23,6 +23,8 @@ const struct rpc_service *const services_all[] = {
     &service_lock,
     &service_election,
     &service_backup,
+    &service_space,
+    &service_members,
     NULL,
 };
 
@@ -35,6 +37,7 @@ struct services *services_open(const struct services_config *config)
     services->mvcc = node_mvcc(config->node);
     services->auth = node_auth(config->node);
     services->auth_on = auth_switch(services->auth);
+    services->space_limits = node_space_limits(config->node);
     services->passwords = password_pool_open();
     services->admin = admin_service_open();
     list_init(&services->listings.waiting);

@@ -202,11 +202,7 @@ static int issue_all(struct certs *certs)
 
 static char *shell_word(const char *text)
 {
-    struct buf word = {0};
-
-    quote_shell_word(&word, bytes_of_string(text));
-    buf_append(&word, "", 1);
-    return (char *)word.data;
+    return quote_shell_text(bytes_of_string(text));
 }
 
 static void print_use(const struct certs *certs)

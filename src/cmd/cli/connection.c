@@ -218,3 +218,9 @@ void tool_connection_close(struct tool_connection *connection)
 {
     arena_close(&connection->arena);
 }
+
+struct admin *tool_connection_admin(const struct tool_connection *connection)
+{
+    return admin_new(&(struct admin_config){
+        .client = &connection->config, .timeout_ns = connection->timeout_ns});
+}

@@ -1,5 +1,5 @@
 /* Collects the facts of "chorad doctor" from a running cluster. No request
- * changes data. Only the login, AuthStatus and the requests for users need a
+ * changes data. Only the login, AuthStatus and the requests for users and space need a
  * quorum. */
 #include "probe.h"
 
@@ -66,6 +66,7 @@ static void examine_members(struct collector *c)
     if (c->cluster->member_count > 1 || c->cluster->corrupt_alarm)
         probe_hashes(c);
     probe_sample(c);
+    probe_space(c);
 }
 
 /* Examines the endpoints by their metrics alone, after none has returned the

@@ -5,8 +5,8 @@
 
 #define HASH_ATTEMPTS 3
 
-static int call_probe(struct collector *c, struct probe *probe,
-                      struct client_call call, ProtobufCMessage **response)
+int probe_call(struct collector *c, struct probe *probe,
+               struct client_call call, ProtobufCMessage **response)
 {
     call.timeout_ns = c->connection->timeout_ns;
     call.arena = &c->arena;
@@ -21,7 +21,7 @@ int probe_status(struct collector *c, struct probe *probe)
         .request = &request.base,
         .response_type = &etcdserverpb__status_response__descriptor};
     ProtobufCMessage *response;
-    int err = call_probe(c, probe, call, &response);
+    int err = probe_call(c, probe, call, &response);
 
     if (err < 0)
         return err;
@@ -100,7 +100,7 @@ int probe_members(struct collector *c, struct probe *probe,
         .request = &request.base,
         .response_type = &etcdserverpb__member_list_response__descriptor};
     ProtobufCMessage *response;
-    int err = call_probe(c, probe, call, &response);
+    int err = probe_call(c, probe, call, &response);
 
     if (err == 0)
         *list = (Etcdserverpb__MemberListResponse *)response;
@@ -116,7 +116,7 @@ void probe_auth(struct collector *c, struct probe *probe)
         .request = &request.base,
         .response_type = &etcdserverpb__auth_status_response__descriptor};
     ProtobufCMessage *response;
-    int err = call_probe(c, probe, call, &response);
+    int err = probe_call(c, probe, call, &response);
 
     if (err == 0 && !((Etcdserverpb__AuthStatusResponse *)response)->enabled)
         c->cluster->auth = DOCTOR_AUTH_OFF;
@@ -140,7 +140,7 @@ static int probe_host_roles(struct collector *c, struct probe *probe, size_t at)
     int err;
 
     request.name = users->hosts[at].text;
-    err = call_probe(c, probe, call, &response);
+    err = probe_call(c, probe, call, &response);
     if (err < 0)
         return err;
     user = (Etcdserverpb__AuthUserGetResponse *)response;
@@ -168,7 +168,7 @@ void probe_users(struct collector *c, struct probe *probe)
         users->error = doctor_text_of("listing the users needs a leader");
         return;
     }
-    err = call_probe(c, probe, call, &response);
+    err = probe_call(c, probe, call, &response);
     if (err < 0) {
         users->caller_refused =
             err == ERR_USER_NOT_FOUND || err == ERR_PERMISSION_DENIED;
@@ -204,10 +204,10 @@ static int read_hash(struct collector *c, struct probe *probe)
     int err;
 
     request.revision = c->cluster->hash_revision;
-    err = call_probe(c, probe, call, &response);
+    err = probe_call(c, probe, call, &response);
     if (err == ERR_COMPACTED) {
         request.revision = 0;
-        err = call_probe(c, probe, call, &response);
+        err = probe_call(c, probe, call, &response);
     }
     if (err < 0)
         return err;

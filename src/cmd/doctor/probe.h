@@ -40,6 +40,9 @@ struct probe *probe_url(struct collector *c, const char *url);
 /* The same for an advertised client URL. If a user logs in, an http URL is skipped to
  * protect the password, unless the first endpoint uses http too. */
 struct probe *probe_client_url(struct collector *c, const char *url);
+/* Makes a call with the collector's timeout and arena. An error is described in probe->msg. */
+int probe_call(struct collector *c, struct probe *probe,
+               struct client_call call, ProtobufCMessage **response);
 /* Reads the status again. After an error, the probe keeps the previous one. */
 int probe_status(struct collector *c, struct probe *probe);
 /* Whether the header comes from that member of the examined cluster. Accepts NULL. */
@@ -85,5 +88,6 @@ void probe_auth(struct collector *c, struct probe *probe);
 void probe_users(struct collector *c, struct probe *probe);
 void probe_hashes(struct collector *c);
 void probe_sample(struct collector *c);
+void probe_space(struct collector *c);
 
 #endif

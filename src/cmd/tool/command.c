@@ -16,6 +16,7 @@
 #include "cmd/hashkv.h"
 #include "cmd/recover.h"
 #include "cmd/snapshot.h"
+#include "cmd/space.h"
 #include "cmd/undo.h"
 
 #include <limits.h>
@@ -243,6 +244,24 @@ const struct command tool_commands[] = {
      "the root role. Exit status: 0 no problems, 1 a check could not run,\n"
      "3 warnings, 4 critical problems.",
      doctor_run},
+    {"space limit", "<prefix> <size>|none", 2, 2, F_CONNECTION | F_OWN_MEMBER,
+     "limit the live and history bytes under a prefix",
+     "The size is a number of bytes, or has a unit, as in 100MB or 8GiB. A "
+     "put\n"
+     "that does not fit is refused, until a compaction or a higher limit "
+     "makes\n"
+     "room. Reads, deletes and other prefixes are not affected. With\n"
+     "authentication, the user needs the root role. Exit status: 0 success,\n"
+     "1 failure, 3 the limit is set, but some member may not enforce it.",
+     space_limit_run},
+    {"space", "[<prefix>]", 0, 1,
+     F_SPACE | F_REPORT_OUT | F_CONNECTION | F_OWN_MEMBER,
+     "show which prefixes fill the database of a running cluster",
+     "Lists the folders under the prefix, largest first, and the limits that\n"
+     "apply there. LIVE is the current keys and values. HISTORY is the older\n"
+     "revisions and the deleted keys, which a compaction removes. With\n"
+     "authentication, the user must be allowed to read the whole prefix.",
+     space_usage_run},
     {"certs renew", "", 0, 0, F_CERTS | F_CA_DIR,
      "renew all certificates in a directory that the CA has signed",
      "Each certificate keeps its key and all its names. Exit status: 0 "
@@ -305,8 +324,9 @@ static const struct command *find_command(int n, char *words[])
             continue;
         if (second != NULL)
             has_siblings = true;
-        if (second != NULL ? has_second && strcmp(words[1], second) == 0
-                           : !(has_second && has_siblings))
+        if (second != NULL
+                ? has_second && strcmp(words[1], second) == 0
+                : !(has_second && has_siblings) || command->max_args > 0)
             return command;
     }
     return NULL;
@@ -351,6 +371,8 @@ static const char *argument_rule(const struct command *command)
         return "takes no arguments besides flags";
     if (command->min_args == 0)
         return "takes at most one argument";
+    if (command->min_args == 2)
+        return "requires exactly two arguments";
     return command->max_args == 1 ? "requires exactly one argument"
                                   : "requires at least one argument";
 }

@@ -2,6 +2,7 @@
 #include "from_backup.h"
 
 #include "chorad/base/file.h"
+#include "chorad/base/key_prefix.h"
 #include "chorad/codec.h"
 #include "kv.pb-c.h"
 
@@ -83,7 +84,7 @@ static int extract_prefix(struct mvcc *mvcc, struct bytes prefix, FILE *file,
     int err = mvcc_reader_open(mvcc, &reader);
 
     if (err == 0) {
-        undo_prefix_end(&end, prefix);
+        key_prefix_end(&end, prefix);
         range.end = bytes_of(end.data, end.len);
         err = mvcc_range(reader, &range, write_extracted, file, &result);
         mvcc_reader_close(reader);

@@ -4,6 +4,8 @@
  * are small, and shrinks when they are large. */
 #include "internal.h"
 
+#include "chorad/base/key_prefix.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -111,7 +113,7 @@ int undo_history_open(const struct undo_cluster *cluster, int64_t revision,
         buf_append(&history->from, cluster->prefix.data, cluster->prefix.len);
     else
         buf_append(&history->from, "", 1);
-    undo_prefix_end(&history->end, cluster->prefix);
+    key_prefix_end(&history->end, cluster->prefix);
     err = read_page(history, msg);
     if (err < 0)
         close_history(&history->source);

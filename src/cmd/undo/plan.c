@@ -29,17 +29,3 @@ bool undo_is_consistent(const struct undo_key *key, int64_t target_revision)
     return has_same_content(key->target, key->current) &&
            key->target->mod_revision == key->current->mod_revision;
 }
-
-void undo_prefix_end(struct buf *out, struct bytes prefix)
-{
-    size_t len = prefix.len;
-    uint8_t last = 0;
-
-    while (len > 0 && prefix.data[len - 1] == UINT8_MAX)
-        len--;
-    if (len > 0) {
-        buf_append(out, prefix.data, len - 1);
-        last = (uint8_t)(prefix.data[len - 1] + 1);
-    }
-    buf_append(out, &last, 1);
-}

@@ -1,7 +1,6 @@
 /* Formats the output of "chorad undo". */
 #include "print.h"
 
-#include "chorad/base/base64.h"
 #include "chorad/base/json_writer.h"
 #include "chorad/base/quote.h"
 
@@ -34,22 +33,6 @@ static void write_and_close(struct buf *out)
     buf_close(out);
 }
 
-/* Writes a printable key as the field `name`, and any other key as `name64`, in
- * base64. */
-static void write_key(struct json_writer *w, const char *name,
-                      const char *name64, struct bytes key)
-{
-    struct buf encoded = {0};
-
-    if (quote_is_printable(key)) {
-        json_write_bytes(w, name, key);
-        return;
-    }
-    base64_encode(&encoded, BASE64_PADDED, key);
-    json_write_bytes(w, name64, bytes_of(encoded.data, encoded.len));
-    buf_close(&encoded);
-}
-
 void undo_print_begin(const struct undo_printer *printer)
 {
     const struct undo_run *run = printer->run;
@@ -60,7 +43,7 @@ void undo_print_begin(const struct undo_printer *printer)
         struct json_writer w = {.out = &out};
 
         json_begin_object(&w, NULL);
-        write_key(&w, "prefix", "prefix64", run->cluster->prefix);
+        json_write_key(&w, "prefix", "prefix64", run->cluster->prefix);
         json_write_i64(&w, "to_revision", run->target_revision);
         json_write_i64(&w, "until_revision", run->until_revision);
         json_write_i64(&w, "start_revision", printer->start_revision);
@@ -95,7 +78,7 @@ void undo_print_key(void *arg, enum undo_action action, struct bytes key,
         buf_printf(&out, "%s\n", printer->printed_keys > 0 ? "," : "");
         json_begin_object(&w, NULL);
         json_write_string(&w, "action", actions[action].name);
-        write_key(&w, "key", "key64", key);
+        json_write_key(&w, "key", "key64", key);
         if (lease != 0)
             json_write_hex(&w, "lease", (uint64_t)lease, 0);
         json_end_object(&w);

@@ -170,7 +170,8 @@ static int error_of(grpc_status_code status, const char *text)
     if (status == GRPC_STATUS_UNAVAILABLE)
         return ERR_BUSY;
     if (status == GRPC_STATUS_RESOURCE_EXHAUSTED)
-        return ERR_TOOBIG;
+        return strstr(text, err_text(ERR_SPACE_LIMIT)) == text ? ERR_SPACE_LIMIT
+                                                               : ERR_TOOBIG;
     if (status == GRPC_STATUS_UNIMPLEMENTED)
         return ERR_UNSUPPORTED;
     return status == GRPC_STATUS_DEADLINE_EXCEEDED ? ERR_DEADLINE : ERR_IO;

@@ -33,6 +33,7 @@ void members_put_status(const struct members *members, struct buf *out)
         .version = CLUSTER_API_VERSION,
         .release = CHORAD_VERSION,
         .role = role_of(members),
+        .features = MEMBER_STATUS_FEATURES,
         .term = atomic_load(&raft->term),
         .index = atomic_load(&raft->commit),
         .applied = atomic_load(&raft->applied),
@@ -49,7 +50,7 @@ void members_put_status(const struct members *members, struct buf *out)
     };
 
     for (size_t i = 0;
-         urls != NULL && urls[i] != NULL && i < MEMBER_STATUS_URLS_MAX; i++)
+         urls != NULL && urls[i] != NULL && i < MEMBER_STATUS_LIST_MAX; i++)
         status.console_urls[i] = urls[i];
     doctor_clear_facts(status.facts);
     metrics_visit(doctor_metric_names, doctor_add_reading, status.facts);

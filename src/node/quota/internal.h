@@ -25,4 +25,9 @@ bool quota_is_beside_etcd(const struct quota *quota);
 /* Warns once a minute if the quota would be too small without etcd voters. */
 void quota_warn_beside_etcd(struct quota *quota, uint64_t now_ns);
 
+/* ---- history_warning.c ---- */
+
+/* Called on every tick. Logs at most once an hour. */
+void quota_warn_of_history(struct quota *quota, uint64_t now_ns);
+
 #endif

@@ -79,7 +79,8 @@ static void raise_nospace(struct quota_check *q)
              LOG_U64("size-bytes", store_size(domain->store).total),
              LOG_U64("quota-bytes", domain->quota_bytes),
              LOG_STR("remedy",
-                     "run `etcdctl compact REVISION`, `etcdctl defrag "
+                     "run `chorad space` to see what fills the database; then "
+                     "`etcdctl compact REVISION`, `etcdctl defrag "
                      "--cluster` and `etcdctl alarm disarm`, or raise "
                      "--quota-backend-bytes"));
     req.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;

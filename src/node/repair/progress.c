@@ -57,8 +57,10 @@ bool repair_progress_percent(unsigned *percent)
 void repair_progress_serve(void *arg, struct peers_request *request,
                            const struct peers_query *query)
 {
-    struct member_status status = {
-        .release = CHORAD_VERSION, .role = "repairing", .repairing = true};
+    struct member_status status = {.release = CHORAD_VERSION,
+                                   .role = "repairing",
+                                   .features = MEMBER_STATUS_FEATURES,
+                                   .repairing = true};
     struct buf json = {0};
     unsigned percent;
 

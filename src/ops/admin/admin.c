@@ -51,6 +51,20 @@ int admin_connect(struct admin *admin, const char *endpoints,
     return 0;
 }
 
+int admin_connect_configured(struct admin *admin, struct errmsg *msg)
+{
+    const struct client_config *config = admin->config.client;
+    struct buf list = {0};
+    int err;
+
+    for (size_t i = 0; i < config->n_endpoints; i++)
+        buf_printf(&list, "%s,", config->endpoints[i]);
+    buf_append(&list, "", 1);
+    err = admin_connect(admin, (const char *)list.data, msg);
+    buf_close(&list);
+    return err;
+}
+
 void admin_close(struct admin *admin)
 {
     if (admin == NULL)
@@ -68,7 +82,8 @@ int admin_call(struct admin *admin, const char *method,
                const ProtobufCMessageDescriptor *type,
                ProtobufCMessage **response, struct errmsg *msg)
 {
-    char *path = mem_printf("/etcdserverpb.%s", method);
+    char *path =
+        mem_printf("%s%s", method[0] == '/' ? "" : "/etcdserverpb.", method);
     /* Without `type`, the response is decoded as an AuthEnableResponse. That
      * type has only the header with which every response starts. */
     const struct client_call call = {

@@ -1,8 +1,36 @@
-/* Adds roles, adds and deletes users, and queries and enables
+/* Lists, adds and deletes roles, adds and deletes users, and queries and enables
  * authentication. */
 #include "internal.h"
 
 #include "rpc_auth.pb-c.h"
+
+int admin_list_roles(struct admin *admin, struct admin_names *out,
+                     struct errmsg *msg)
+{
+    const Etcdserverpb__AuthRoleListRequest request =
+        ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
+    const Etcdserverpb__AuthRoleListResponse *list;
+    ProtobufCMessage *response;
+    int err = admin_call(admin, "Auth/RoleList", &request.base,
+                         &etcdserverpb__auth_role_list_response__descriptor,
+                         &response, msg);
+
+    if (err < 0)
+        return err;
+    list = (const Etcdserverpb__AuthRoleListResponse *)response;
+    *out = (struct admin_names){list->roles, list->n_roles};
+    return 0;
+}
+
+int admin_delete_role(struct admin *admin, const char *name, struct errmsg *msg)
+{
+    Etcdserverpb__AuthRoleDeleteRequest request =
+        ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+
+    request.role = (char *)(uintptr_t)name;
+    return admin_change(admin, "Auth/RoleDelete", &request.base,
+                        ERR_ROLE_NOT_FOUND, msg);
+}
 
 int admin_add_role(struct admin *admin, const char *name, struct errmsg *msg)
 {

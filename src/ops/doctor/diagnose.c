@@ -26,6 +26,8 @@ static const struct rule {
     {"versions", rule_versions, NEEDS_RUNNING},
     {"disk", rule_disk, EACH_MEMBER},
     {"quota", rule_quota, EACH_MEMBER | NEEDS_RUNNING},
+    {"compaction", rule_compaction, 0},
+    {"space-limits", rule_space_limits, 0},
     {"migration", rule_migration, 0},
     {"fragmentation", rule_fragmentation, EACH_MEMBER},
     {"stall", rule_stall, EACH_MEMBER | NEEDS_RUNNING},

@@ -298,6 +298,16 @@ void rule_disk(struct diagnosis *d);
 double space_raised_quota(const struct diagnosis *d, const double *facts);
 void rule_quota(struct diagnosis *d);
 void rule_fragmentation(struct diagnosis *d);
+bool member_nears_quota(const struct doctor_member *member);
+/* Whether it is known to have --auto-compaction-retention. */
+bool member_compacts_itself(struct diagnosis *d,
+                            const struct doctor_member *member);
+
+/* prefix_rules.c */
+void rule_compaction(struct diagnosis *d);
+void rule_space_limits(struct diagnosis *d);
+/* Returns a sentence that starts with a space and names the largest prefixes, or "". */
+const char *prefixes_sentence(struct diagnosis *d);
 
 /* migration_rule.c */
 void rule_migration(struct diagnosis *d);

@@ -8,6 +8,21 @@
 #define FRAGMENTATION_MIN_BYTES 100e6
 #define DISK_FREE_WARNING 0.05
 
+bool member_nears_quota(const struct doctor_member *member)
+{
+    const double *facts = member->facts;
+
+    return facts[DOCTOR_QUOTA] > 0 &&
+           facts[DOCTOR_DB_SIZE] > QUOTA_WARNING * facts[DOCTOR_QUOTA];
+}
+
+bool member_compacts_itself(struct diagnosis *d,
+                            const struct doctor_member *member)
+{
+    return diagnosis_setting(d, member, "auto-compaction-retention") != NULL &&
+           !diagnosis_setting_is(d, member, "auto-compaction-retention", "0");
+}
+
 static bool lacks_room_for_defrag(const struct diagnosis *d,
                                   const struct doctor_member *member)
 {
@@ -85,9 +100,7 @@ static struct finding with_quota_remedy(struct diagnosis *d,
                              : "etcdctl defrag";
     const char *quota =
         diagnosis_format(d, "%.0f", space_raised_quota(d, facts));
-    bool compacts_itself =
-        diagnosis_setting(d, member, "auto-compaction-retention") != NULL &&
-        !diagnosis_setting_is(d, member, "auto-compaction-retention", "0");
+    bool compacts_itself = member_compacts_itself(d, member);
 
     if (facts[DOCTOR_QUOTA] <= 0 ||
         facts[DOCTOR_DB_SIZE] <= QUOTA_WARNING * facts[DOCTOR_QUOTA]) {
@@ -148,6 +161,8 @@ void rule_nospace_alarm(struct diagnosis *d)
                               "the quota. Then disarm the alarm.",
                               NULL};
 
+    finding.problem =
+        diagnosis_format(d, "%s%s", finding.problem, prefixes_sentence(d));
     if (d->cluster->members_unknown)
         diagnosis_fail(d, "the alarm list is not available");
     if (d->cluster->nospace_alarm)
@@ -165,17 +180,18 @@ void rule_quota(struct diagnosis *d)
                                               : DOCTOR_WARNING};
 
     if (!diagnosis_knows(d, DOCTOR_QUOTA) ||
-        !diagnosis_knows(d, DOCTOR_DB_SIZE) || quota <= 0 ||
-        size <= QUOTA_WARNING * quota)
+        !diagnosis_knows(d, DOCTOR_DB_SIZE) || !member_nears_quota(d->member))
         return;
     finding.problem = diagnosis_format(
-        d, "The database takes %s, which is %.0f%% of the %s quota.%s",
+        d, "The database takes %s, which is %.0f%% of the %s quota.%s%s",
         diagnosis_size(d, size), 100 * size / quota, diagnosis_size(d, quota),
         size > quota && d->cluster->sample.member != NULL &&
                 !d->cluster->nospace_alarm
             ? " Writes can stop at any time, at the latest when the last etcd "
               "member leaves."
-            : "");
+            : "",
+        /* The alarm's finding has them already. */
+        d->cluster->nospace_alarm ? "" : prefixes_sentence(d));
     diagnosis_report(d, with_quota_remedy(d, finding, d->member));
 }
 

@@ -113,6 +113,8 @@ void member_status_encode(const struct member_status *status, struct buf *out)
     encode_text(&w, "version", status->version);
     encode_text(&w, "chorad", status->release);
     encode_text(&w, "role", status->role);
+    if (status->features[0] != NULL)
+        json_write_strings(&w, "features", status->features);
     if (status->repairing)
         json_write_u64(&w, "repair_percent", status->repair_percent);
     else
@@ -152,17 +154,17 @@ static void decode_numbers(const struct json_object *json,
     }
 }
 
-static void decode_urls(const struct json_object *list, const char **urls)
+static void decode_texts(const struct json_object *list, const char **texts)
 {
     size_t n = 0;
 
     for (size_t i = 0; list != NULL && i < json_object_array_length(list) &&
-                       n < MEMBER_STATUS_URLS_MAX;
+                       n < MEMBER_STATUS_LIST_MAX;
          i++) {
-        struct json_object *url = json_object_array_get_idx(list, i);
+        struct json_object *text = json_object_array_get_idx(list, i);
 
-        if (json_object_is_type(url, json_type_string))
-            urls[n++] = json_object_get_string(url);
+        if (json_object_is_type(text, json_type_string))
+            texts[n++] = json_object_get_string(text);
     }
 }
 
@@ -212,8 +214,10 @@ int member_status_decode(struct bytes body, struct member_status *status)
     status->repairing = percent != NULL;
     status->repair_percent = json_object_get_uint64(percent);
     decode_numbers(json, status_numbers, status);
-    decode_urls(json_member(json, "console_urls", json_type_array),
-                status->console_urls);
+    decode_texts(json_member(json, "features", json_type_array),
+                 status->features);
+    decode_texts(json_member(json, "console_urls", json_type_array),
+                 status->console_urls);
     status->has_facts = facts != NULL;
     decode_facts(facts, status->facts);
     status->details = decode_text(json, "details");

@@ -183,6 +183,20 @@ void auth_roles(const struct auth *auth, auth_name_cb visit, void *arg)
         visit(arg, auth->roles.items[i]->name);
 }
 
+void auth_roles_with_prefix(struct auth *auth, const char *prefix,
+                            auth_name_cb visit, void *arg)
+{
+    const struct bytes start = bytes_of_string(prefix);
+    const struct named_list *roles = &auth->roles;
+    bool there;
+
+    auth_lock_read(auth);
+    for (size_t i = named_place(roles, start, &there);
+         i < roles->n && bytes_has_prefix(roles->items[i]->name, start); i++)
+        visit(arg, roles->items[i]->name);
+    auth_unlock(auth);
+}
+
 bool auth_peer_is_revoked(const struct auth *auth, const char *common_name)
 {
     char *name = mem_printf(AUTH_REVOKED_PEER_PREFIX "%s", common_name);

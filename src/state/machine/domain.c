@@ -209,6 +209,7 @@ int domain_open(struct domain *domain, char *dir, struct errmsg *msg)
         return err;
     mark_new_store(domain);
     register_domain_metrics(domain);
+    domain->space_limits = space_limits_open(domain->auth, domain->mvcc);
     return 0;
 }
 
@@ -236,6 +237,7 @@ void domain_start(struct domain *domain)
 void domain_close(struct domain *domain)
 {
     metric_forget(domain);
+    space_limits_close(domain->space_limits);
     apply_free(domain->apply);
     /* Stop the store first: its callbacks use the index. */
     if (domain->store != NULL)

@@ -33,6 +33,10 @@ func TestExamples(t *testing.T) {
 		t.Parallel()
 		testFaults(t, all)
 	})
+	t.Run("faulty writer", func(t *testing.T) {
+		t.Parallel()
+		testFaultyWriter(t, all)
+	})
 	t.Run("permanent errors", func(t *testing.T) {
 		t.Parallel()
 		testPermanentErrors(t, all)

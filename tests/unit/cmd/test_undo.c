@@ -1,4 +1,5 @@
 /* Tests the decisions of undo, and the quoting of the keys that it prints. */
+#include "chorad/base/key_prefix.h"
 #include "chorad/base/quote.h"
 #include "chorad/undo.h"
 
@@ -73,10 +74,10 @@ static void expect(void (*append)(struct buf *, struct bytes), struct bytes in,
 static void finds_the_end_of_a_prefix(void **state)
 {
     (void)state;
-    expect(undo_prefix_end, TEXT("/a/"), TEXT("/a0"));
-    expect(undo_prefix_end, TEXT("a\xff\xff"), TEXT("b"));
-    expect(undo_prefix_end, TEXT("\xff"), TEXT("\0"));
-    expect(undo_prefix_end, TEXT(""), TEXT("\0"));
+    expect(key_prefix_end, TEXT("/a/"), TEXT("/a0"));
+    expect(key_prefix_end, TEXT("a\xff\xff"), TEXT("b"));
+    expect(key_prefix_end, TEXT("\xff"), TEXT("\0"));
+    expect(key_prefix_end, TEXT(""), TEXT("\0"));
 }
 
 static void quotes_keys(void **state)

@@ -147,8 +147,8 @@ static void ignores_unknown_and_mistyped_fields(void **state)
                      0);
     assert_int_equal(status.defrag, DEFRAG_NONE);
     assert_true(isnan(status.facts[DOCTOR_QUOTA]));
-    assert_string_equal(status.console_urls[MEMBER_STATUS_URLS_MAX - 1], "h");
-    assert_null(status.console_urls[MEMBER_STATUS_URLS_MAX]);
+    assert_string_equal(status.console_urls[MEMBER_STATUS_LIST_MAX - 1], "h");
+    assert_null(status.console_urls[MEMBER_STATUS_LIST_MAX]);
 }
 
 static void refuses_other_responses(void **state)

@@ -1,4 +1,4 @@
-/* Declares what the Cluster, Maintenance, Health and Backup services share. */
+/* Declares what the services for operators share. */
 #ifndef CHORAD_SERVICES_ADMIN_INTERNAL_H
 #define CHORAD_SERVICES_ADMIN_INTERNAL_H
 
@@ -20,6 +20,8 @@ struct admin_service {
     /* Separate, so that other users cannot delay root's calls. */
     struct job_slot history_calls;
     struct job_slot base_calls;
+    struct job_slot usage_calls;
+    struct job_slot feature_calls;
 };
 
 /* ---- snapshot_rpc.c: Maintenance.Snapshot ---- */

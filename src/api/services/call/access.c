@@ -66,6 +66,16 @@ int access_ask_txn(const struct rpc_call *call,
     return end_access_check(access, &who, err);
 }
 
+int access_put(const struct rpc_call *call, const Etcdserverpb__PutRequest *req)
+{
+    struct auth_who who;
+    int err = call_identify(call, &who);
+
+    return err < 0
+               ? err
+               : request_permit_put(services_of(call)->auth, NULL, &who, req);
+}
+
 bool access_all(struct rpc_call *call, struct access *access)
 {
     bool may = call_require_root(call);

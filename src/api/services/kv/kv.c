@@ -28,8 +28,10 @@ static void open_put(struct rpc_call *call)
     if (!call_within_quota(call, request_put_cost(&req), open_put))
         return;
     err = request_check_put(&req);
+    if (err == 0)
+        err = call_admit_put(call, &req);
     if (err < 0)
-        rpc_fail(call, err);
+        call_fail(call, err);
     else
         call_propose(call, SERVICE_PUT, REQUEST_PUT, call->request);
 }
@@ -211,8 +213,10 @@ static void open_txn(struct rpc_call *call)
         return;
     err = request_check_txn(req, services_of(call)->config.max_txn_ops,
                             &call->arena);
+    if (err == 0)
+        err = call_admit_txn(call, req);
     if (err < 0)
-        rpc_fail(call, err);
+        call_fail(call, err);
     else
         start_txn(call, req);
 }

@@ -80,6 +80,8 @@ static void propose_txn(struct subrequest *request,
     int err = request_check_txn(txn, services_of(call)->config.max_txn_ops,
                                 &call->arena);
 
+    if (err == 0)
+        err = call_admit_txn(call, txn);
     if (err < 0)
         refuse_request(request, err);
     else
@@ -162,8 +164,9 @@ void lock_reply(struct rpc_call *call, const ProtobufCMessage *message)
 
 void lock_fail(struct rpc_call *call, int err)
 {
-    if (err == ERR_CANCELED || err == ERR_DEADLINE || err == ERR_STOPPED)
-        rpc_fail(call, err);
+    if (err == ERR_CANCELED || err == ERR_DEADLINE || err == ERR_STOPPED ||
+        err == ERR_SPACE_LIMIT)
+        call_fail(call, err);
     else
         rpc_fail_text(call, GRPC_UNKNOWN, err_text(err));
 }

@@ -47,8 +47,8 @@ Etcdserverpb__ResponseHeader *subrequest_header(struct rpc_call *call,
 void lock_reply(struct rpc_call *call, const ProtobufCMessage *message);
 
 /* Fails the call or its stream as etcd does: the client receives UNKNOWN with the
- * error's text, except for ERR_CANCELED, ERR_DEADLINE and ERR_STOPPED, which keep
- * their codes. */
+ * error's text, except for ERR_CANCELED, ERR_DEADLINE, ERR_STOPPED and ERR_SPACE_LIMIT,
+ * which keep their codes. */
 void lock_fail(struct rpc_call *call, int err);
 
 /* For a canceled call, returns ERR_DEADLINE if it has expired, or else ERR_CANCELED. */

@@ -151,6 +151,22 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: '{job="chorad", instance="a"}', value: 1}]
       - {expr: *ChoradQuotaForecast, eval_time: 22m, exp_samples: []}
+  # A prefix with a limit of 0 fires only if a client tries to write there.
+  - name: ChoradSpaceLimit
+    interval: 1m
+    input_series:
+      - {series: 'chorad_space_limit_bytes{job="chorad", instance="a", prefix="/a/"}', values: 100x30}
+      - {series: 'chorad_space_used_bytes{job="chorad", instance="a", prefix="/a/"}', values: 90 91 10x28}
+      - {series: 'chorad_space_limit_bytes{job="chorad", instance="a", prefix="/b/"}', values: 0x30}
+      - {series: 'chorad_space_used_bytes{job="chorad", instance="a", prefix="/b/"}', values: 50x30}
+      - {series: 'chorad_space_refused_writes_total{job="chorad", instance="a", prefix="/b/"}', values: 0x4 1x25}
+    promql_expr_test:
+      - expr: &ChoradSpaceLimit 'sum without (alertname, alertstate, severity) (ALERTS{alertname="ChoradSpaceLimit", alertstate="firing"})'
+        eval_time: 0m
+        exp_samples: []
+      - {expr: *ChoradSpaceLimit, eval_time: 1m, exp_samples: [{labels: '{job="chorad", prefix="/a/"}', value: 1}]}
+      - {expr: *ChoradSpaceLimit, eval_time: 6m, exp_samples: [{labels: '{job="chorad", prefix="/b/"}', value: 1}]}
+      - {expr: *ChoradSpaceLimit, eval_time: 20m, exp_samples: []}
   # Every member reports the alarm, and the cluster has one alert.
   - name: ChoradAlarm
     interval: 1m

@@ -9,6 +9,57 @@ import { texts } from "../texts.js";
 
 const t = texts.space;
 
+const ROWS_SHOWN = 30;
+
+/** @typedef {{keys: number, bytes: number, past_bytes: number}} Usage */
+
+/** @type {(label: string, usage: Usage) => any} */
+const summaryRow = (label, usage) => m("tr.dim", [
+  m("td", label), m("td.right", number(usage.keys)), m("td.right", size(usage.bytes)),
+  m("td.right", size(usage.past_bytes)), m("td.bars"),
+]);
+
+/** @type {(label: string, bytes: number) => any} */
+const totalRow = (label, bytes) => m("tr.dim", [
+  m("td", { colspan: 2 }, label), m("td.right", { colspan: 2 }, size(bytes)), m("td.bars"),
+]);
+
+/**
+ * Returns the rows that, with the folders shown, add up to the database.
+ * @type {(space: any) => any}
+ */
+function remainder(space) {
+  const smaller = { ...space.smaller };
+  for (const item of space.items.slice(ROWS_SHOWN)) {
+    smaller.rows++;
+    for (const field of ["keys", "bytes", "past_bytes"]) smaller[field] += item[field];
+  }
+  const { outside } = space;
+  return m("tfoot", [
+    smaller.rows > 0 && summaryRow(t.smaller(number(smaller.rows)), smaller),
+    outside && outside.bytes + outside.past_bytes > 0 && summaryRow(t.outside, outside),
+    outside && [totalRow(t.overhead, space.overhead_bytes), totalRow(t.database, space.db_size)],
+  ]);
+}
+
+/** @type {(limit: any) => number} */
+const usedShare = (limit) => (limit.limit_bytes > 0 ? limit.used_bytes / limit.limit_bytes : 1);
+
+/** @type {(limits: any[]) => any} */
+const limitTable = (limits) => m(".scroll", m("table.limits", [
+  m("thead", m("tr", [m("th", t.limited), m("th.right", t.used), m("th.right", t.limit), m("th.bars")])),
+  m("tbody", [...limits].sort((a, b) => usedShare(b) - usedShare(a)).slice(0, ROWS_SHOWN).map((limit) => m("tr", [
+    m("td", [
+      m("span.mono", show(unnamed(limit, "k") ?? "")), usedShare(limit) >= 0.9 && [" ", m("span.warn", t.full)],
+    ]),
+    m("td.right", size(limit.used_bytes)), m("td.right", size(limit.limit_bytes)),
+    m("td.bars", m("svg", { width: "100%", height: 8, "aria-hidden": "true" }, [
+      m("rect.free", { width: "100%", height: 8 }),
+      m("rect", { width: `${Math.min(usedShare(limit), 1) * 100}%`, height: 8 }),
+    ])),
+  ]))),
+]));
+
 /** attrs: open (asked for), all (the cluster), again */
 export function Space({ attrs: first }) {
   /** @type {any} */
@@ -58,7 +109,7 @@ export function Space({ attrs: first }) {
         ]),
         told && m("p.dim", [
           at && [m("button", { onclick: () => look("") }, texts.keys.root), " ", m("code", show(at)), " "],
-          told.sampled < 1 ? t.sampled(Math.round(told.sampled * 100)) : t.exact,
+          t.exact,
           told.at_least && [" ", m("span.warn", t.part)],
         ]),
         !told && !lacks && m("p.dim", texts.loading), told && !told.items.length && m("p.dim", texts.keys.emptyStore),
@@ -67,7 +118,7 @@ export function Space({ attrs: first }) {
             m("th", t.prefix), m("th.right", t.keys), m("th.right", t.live), m("th.right", t.past),
             m("th.bars"),
           ])),
-          m("tbody", told.items.slice(0, 30).map((/** @type {any} */ one) => {
+          m("tbody", told.items.slice(0, ROWS_SHOWN).map((/** @type {any} */ one) => {
             const key = unnamed(one, "k") ?? "";
             return m("tr", { key: "=" + key }, [
               m("td.mono", key.endsWith("/") ? m(
@@ -83,7 +134,9 @@ export function Space({ attrs: first }) {
               ])),
             ]);
           })),
+          remainder(told),
         ])),
+        told?.limits.length > 0 && limitTable(told.limits),
       ]);
     },
   };

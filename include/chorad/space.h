@@ -1,0 +1,132 @@
+/* Attributes the database's bytes to prefixes, and limits the bytes under a prefix.
+ *
+ * Terms
+ *   usage   The bytes of the live and the history records under a prefix (mvcc.h).
+ *   folder  The start of a key, up to the first separator after a given prefix.
+ *   limit   A role without permissions, whose name has a prefix and a number of bytes:
+ *
+ *               space-limit:/jobs/=100000000
+ *
+ *           In the prefix, "%" and all bytes but printable ASCII are written as %XX. Roles
+ *           are replicated and restored, only root can change them, and etcd and every
+ *           release can store them.
+ *
+ * Invariants
+ *   1. A limit decides only whether the receiving member proposes a write. Applying an
+ *      entry never reads it, so members cannot diverge.
+ *   2. A write is admitted only if it fits every limit of its keys, given the writes that
+ *      this member has applied. Writes in flight can therefore exceed a limit.
+ *   3. The limits are derived from the roles, and the usage from the index. Nothing else
+ *      is stored. Of several roles for one prefix, the lowest limit applies. */
+#ifndef CHORAD_SPACE_H
+#define CHORAD_SPACE_H
+
+#include "chorad/auth.h"
+#include "chorad/mvcc.h"
+
+/* ---- folders.c: the largest folders under a prefix; pure ---- */
+
+/* Longer names are cut off, so keys that differ only after that share a row. */
+#define SPACE_NAME_MAX 1024
+#define SPACE_ROWS_MAX 1000
+
+/* A folder, or a key that has no further separator. */
+struct space_row {
+    struct buf name;
+    struct mvcc_usage usage;
+};
+
+/* The caller sets the first three fields, which are borrowed, and zeroes the others. */
+struct space_folders {
+    struct bytes prefix;
+    struct bytes separator; /* empty: there are no folders */
+    size_t rows_max;        /* at most SPACE_ROWS_MAX */
+
+    /* Complete after space_folders_end. */
+    struct space_row *rows; /* the largest first */
+    size_t n;
+    uint64_t smaller_rows; /* those that did not fit */
+    struct mvcc_usage smaller;
+    struct mvcc_usage total;
+
+    struct space_row open;
+};
+
+/* Adds a key with the prefix. Keys must be ascending. A separator at the very start of a
+ * key ends no folder, so that the first level has "/a/" and "/b/" rather than "/". */
+void space_folders_add(struct space_folders *folders, struct bytes key,
+                       struct mvcc_usage usage);
+void space_folders_end(struct space_folders *folders);
+void space_folders_close(struct space_folders *folders);
+
+/* ---- remainder.c: any thread ---- */
+
+/* With the folders' total, the first two fields add up to size.total. */
+struct space_remainder {
+    struct mvcc_usage outside; /* the keys without the prefix */
+    /* Free and partly empty pages, the store's own bytes for each record, and the other
+     * buckets, such as leases and users. */
+    uint64_t overhead_bytes;
+    struct store_size size;
+};
+struct space_remainder space_remainder(struct mvcc *mvcc, struct store *store,
+                                       const struct space_folders *folders);
+
+/* ---- limit_role.c: the names of the roles; pure ---- */
+
+#define SPACE_LIMIT_ROLE_PREFIX "space-limit:"
+
+/* Appends the prefix as it is written in a role's name, without a terminator. */
+void space_escape_prefix(struct buf *out, struct bytes prefix);
+/* Returns the role's name, which may exceed AUTH_NAME_MAX. The caller frees it. */
+char *space_limit_role(struct bytes prefix, uint64_t limit_bytes);
+/* Sets `prefix`, which is never empty, and the limit. ERR_INVALID: the role is no limit. */
+int space_limit_parse_role(struct bytes role, struct buf *prefix,
+                           uint64_t *limit_bytes);
+
+/* ---- limits.c: any thread ---- */
+
+struct space_limits;
+
+/* Follows the roles of `auth`, and exports the limits' metrics. Both arguments must
+ * outlive the result. */
+struct space_limits *space_limits_open(struct auth *auth, struct mvcc *mvcc);
+/* Accepts NULL. */
+void space_limits_close(struct space_limits *limits);
+
+/* Returns whether there is any limit. It normally takes no lock. */
+bool space_limits_exist(struct space_limits *limits);
+
+struct space_put {
+    struct bytes key;
+    size_t value_len;
+};
+
+/* The state of one limit. */
+struct space_limit {
+    struct bytes prefix;
+    uint64_t limit_bytes;
+    uint64_t used_bytes;
+};
+
+struct space_refusal {
+    struct space_limit limit; /* its prefix points into a put's key */
+    uint64_t added_bytes;
+};
+
+/* Checks puts that would be applied together, and sorts them. ERR_SPACE_LIMIT sets
+ * `refusal`. */
+int space_limits_admit(struct space_limits *limits, struct space_put *puts,
+                       size_t n, struct space_refusal *refusal);
+/* Counts and logs a refusal, and returns its text for the client. The caller frees it. */
+char *space_limits_report(struct space_limits *limits,
+                          const struct space_refusal *refusal);
+
+/* Visits, in the order of their prefixes, the limits that apply to any key with `prefix`.
+ * `visit` must not call into this module. */
+void space_limits_visit(struct space_limits *limits, struct bytes prefix,
+                        void (*visit)(void *arg,
+                                      const struct space_limit *limit),
+                        void *arg);
+
+#endif

@@ -1,0 +1,113 @@
+/* Implements "chorad space limit", which sets or removes the limit of a prefix. */
+#include "internal.h"
+
+#include "chorad/base/quote.h"
+#include "chorad/base/size.h"
+#include "chorad/member_status.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct limit_change {
+    struct bytes prefix;
+    char *shown; /* the prefix, as a word for a shell */
+    bool removes;
+    uint64_t limit_bytes;
+};
+
+static int read_limit_change(const struct options *options,
+                             struct limit_change *change, struct errmsg *msg)
+{
+    const char *size = options->args[1];
+
+    change->prefix = bytes_of_string(options->args[0]);
+    change->removes = strcmp(size, "none") == 0;
+    if (change->prefix.len == 0)
+        return err_set(msg, ERR_INVALID,
+                       "the prefix is empty; to limit all keys, set "
+                       "--quota-backend-bytes");
+    if (change->removes ||
+        (flags_parse_number(size, &change->limit_bytes) &&
+         change->limit_bytes <= INT64_MAX) ||
+        size_parse(size, &change->limit_bytes) == 0)
+        return 0;
+    return err_set(msg, ERR_INVALID,
+                   "invalid size \"%.40s\": expected a size such as 100MB or "
+                   "8GiB, a number of bytes, or none",
+                   size);
+}
+
+/* Prints the usage only if the endpoint reports it. */
+static void print_new_limit(struct admin *admin,
+                            const struct limit_change *change)
+{
+    char *limit = size_text(change->limit_bytes);
+    Chorad__UsageResponse *usage;
+
+    (void)printf("The limit of %s is %s (%" PRIu64 " bytes).", change->shown,
+                 limit, change->limit_bytes);
+    if (space_ask_usage(admin, change->prefix, "", 0, &usage, NULL) == 0) {
+        uint64_t bytes =
+            usage->smaller->live_bytes + usage->smaller->history_bytes;
+        char *used = size_text(bytes);
+
+        (void)printf(" It uses %s%s.", used,
+                     bytes >= change->limit_bytes
+                         ? ", so puts there are refused until it has room"
+                         : "");
+        free(used);
+    }
+    (void)putchar('\n');
+    (void)fflush(stdout);
+    free(limit);
+}
+
+static int change_limit(struct admin *admin, const struct limit_change *change)
+{
+    struct errmsg msg = {""};
+    int err = admin_connect_configured(admin, &msg);
+
+    if (err == 0)
+        err = admin_set_space_limit(
+            admin, change->prefix,
+            change->removes ? NULL : &change->limit_bytes, &msg);
+    if (change->removes && (err == 0 || err == ERR_NOTFOUND)) {
+        (void)printf(err == 0 ? "The limit of %s is removed.\n"
+                              : "The prefix %s has no limit of its own.\n",
+                     change->shown);
+        return EXIT_OK;
+    }
+    if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
+        (void)err_wrap(&msg, err,
+                       "the command needs a user with the root role");
+    if (err < 0) {
+        (void)err_wrap(&msg, err, "cannot change the limit");
+        return tool_fail(&msg);
+    }
+    print_new_limit(admin, change);
+    return tool_check_enforcement(admin, FEATURE_SPACE_LIMITS, "the limit");
+}
+
+int space_limit_run(const struct options *options)
+{
+    struct limit_change change = {0};
+    struct tool_connection connection;
+    struct errmsg msg = {""};
+    int code;
+
+    if (read_limit_change(options, &change, &msg) < 0)
+        return tool_misuse(msg.text);
+    code = tool_connection_find(&connection, options);
+    if (code == EXIT_OK) {
+        struct admin *admin = tool_connection_admin(&connection);
+
+        change.shown = quote_shell_text(change.prefix);
+        code = change_limit(admin, &change);
+        free(change.shown);
+        admin_close(admin);
+    }
+    tool_connection_advise(&connection, code);
+    tool_connection_close(&connection);
+    return code;
+}

@@ -1,0 +1,88 @@
+/* Implements "chorad space", which prints the largest folders under a prefix. */
+#include "internal.h"
+
+#include <string.h>
+
+static bool is_complete(const Chorad__UsageResponse *usage)
+{
+    for (size_t i = 0; i < usage->n_rows; i++)
+        if (usage->rows[i]->usage == NULL)
+            return false;
+    return usage->smaller != NULL && usage->outside != NULL;
+}
+
+int space_ask_usage(struct admin *admin, struct bytes prefix,
+                    const char *separator, uint32_t max_rows,
+                    Chorad__UsageResponse **out, struct errmsg *msg)
+{
+    Chorad__UsageRequest request = CHORAD__USAGE_REQUEST__INIT;
+    ProtobufCMessage *response = NULL;
+    int err;
+
+    request.prefix =
+        (ProtobufCBinaryData){prefix.len, (uint8_t *)(uintptr_t)prefix.data};
+    request.separator = (ProtobufCBinaryData){strlen(separator),
+                                              (uint8_t *)(uintptr_t)separator};
+    request.max_rows = max_rows;
+    err = admin_call(admin, "/chorad.Space/Usage", &request.base,
+                     &chorad__usage_response__descriptor, &response, msg);
+    *out = (Chorad__UsageResponse *)response;
+    if (err == ERR_UNSUPPORTED)
+        return err_set(msg, err,
+                       "the endpoint is etcd, its gRPC proxy, or chorad 0.3.0 "
+                       "or older; pass a newer member in --endpoints");
+    if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
+        return err_wrap(msg, err,
+                        "the command needs a user that may read the whole "
+                        "prefix");
+    if (err == 0 && !is_complete(*out))
+        return err_set(msg, ERR_MALFORMED, "the response is incomplete");
+    return err;
+}
+
+static int print_usage(const struct tool_connection *connection,
+                       const struct options *options, struct errmsg *msg)
+{
+    struct bytes prefix =
+        bytes_of_string(options->n_args > 0 ? options->args[0] : "");
+    struct admin *admin = tool_connection_admin(connection);
+    Chorad__UsageResponse *usage = NULL;
+    struct buf out = {0};
+    int err = admin_connect_configured(admin, msg);
+
+    if (err == 0)
+        err = space_ask_usage(admin, prefix, options->separator,
+                              (uint32_t)options->top, &usage, msg);
+    if (err == 0) {
+        if (strcmp(options->write_out, "json") == 0)
+            space_print_json(&out, prefix, usage);
+        else
+            space_print_table(&out, prefix, usage, options->top);
+        if (fwrite(out.data, 1, out.len, stdout) != out.len ||
+            fflush(stdout) != 0)
+            err = err_set(msg, ERR_IO, "cannot write to standard output");
+    }
+    buf_close(&out);
+    admin_close(admin);
+    return err < 0 ? err_wrap(msg, err, "cannot report the space") : 0;
+}
+
+int space_usage_run(const struct options *options)
+{
+    struct tool_connection connection;
+    struct errmsg msg = {""};
+    int code;
+
+    if (strcmp(options->write_out, "table") != 0 &&
+        !print_knows_report(options->write_out))
+        return EXIT_BAD_USAGE;
+    if (options->top > SPACE_ROWS_MAX)
+        return tool_misuse("--top must be at most 1000; to see more folders, "
+                           "pass a longer prefix");
+    code = tool_connection_find(&connection, options);
+    if (code == EXIT_OK && print_usage(&connection, options, &msg) < 0)
+        code = tool_fail(&msg);
+    tool_connection_advise(&connection, code);
+    tool_connection_close(&connection);
+    return code;
+}

@@ -1,0 +1,114 @@
+/* Finds the members that do not enforce a rule which any release can store. */
+#include "internal.h"
+
+#include "chorad_members.pb-c.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+static int call_features(struct admin *admin,
+                         const Chorad__FeaturesResponse **out)
+{
+    const Chorad__FeaturesRequest request = CHORAD__FEATURES_REQUEST__INIT;
+    ProtobufCMessage *response = NULL;
+    int err =
+        admin_call(admin, "/chorad.Members/Features", &request.base,
+                   &chorad__features_response__descriptor, &response, NULL);
+
+    *out = (const Chorad__FeaturesResponse *)response;
+    return err;
+}
+
+/* An advertised URL must not get the password in plain text, unless the endpoints did. */
+static bool would_expose_password(const struct client_config *config,
+                                  const char *url)
+{
+    bool uses_tls = config->ca_file != NULL || config->cert_file != NULL ||
+                    config->skip_verify ||
+                    (config->n_endpoints > 0 &&
+                     strstr(config->endpoints[0], "https://") != NULL);
+
+    return config->user != NULL && uses_tls && strstr(url, "https://") != url;
+}
+
+/* ERR_UNSUPPORTED: the member runs etcd or an older chorad. */
+static int call_features_at(struct admin *admin,
+                            const Etcdserverpb__Member *member,
+                            const Chorad__FeaturesResponse **out)
+{
+    int err = ERR_NOTFOUND;
+
+    for (size_t i = 0;
+         i < member->n_clienturls && err < 0 && err != ERR_UNSUPPORTED; i++) {
+        if (would_expose_password(admin->config.client, member->clienturls[i]))
+            continue;
+        err = admin_connect(admin, member->clienturls[i], NULL);
+        if (err == 0)
+            err = call_features(admin, out);
+    }
+    return err;
+}
+
+static enum admin_support support_in(const Chorad__FeaturesResponse *response,
+                                     uint64_t id, const char *feature)
+{
+    for (size_t i = 0; i < response->n_members; i++) {
+        const Chorad__MemberFeatures *member = response->members[i];
+
+        if (member->id != id || !member->has_responded)
+            continue;
+        for (size_t k = 0; k < member->n_features; k++)
+            if (strcmp(member->features[k], feature) == 0)
+                return ADMIN_ENFORCES;
+        return ADMIN_IGNORES;
+    }
+    return ADMIN_UNKNOWN;
+}
+
+static const char *member_label(struct admin *admin,
+                                const Etcdserverpb__Member *member)
+{
+    char *id = mem_printf("%" PRIx64, member->id);
+    const char *label = member->name[0] != '\0'
+                            ? member->name
+                            : arena_strdup(&admin->arena, id);
+
+    free(id);
+    return label;
+}
+
+/* Any member of this release polls all others on their peer ports, which works behind a load
+ * balancer too. If the endpoint cannot, the members' own client URLs are tried. */
+int admin_check_feature(struct admin *admin, const char *feature,
+                        struct admin_verdict **out, size_t *count,
+                        struct errmsg *msg)
+{
+    const Etcdserverpb__MemberListResponse *list;
+    const Chorad__FeaturesResponse *response;
+    struct admin_verdict *verdicts;
+    int err = admin_members(admin, &list, msg);
+
+    if (err < 0)
+        return err;
+    verdicts = arena_alloc(&admin->arena, list->n_members * sizeof(*verdicts));
+    for (size_t i = 0; i < list->n_members; i++)
+        verdicts[i] = (struct admin_verdict){
+            member_label(admin, list->members[i]), ADMIN_UNKNOWN};
+    err = call_features(admin, &response);
+    for (size_t i = 0; i < list->n_members && err < 0; i++) {
+        err = call_features_at(admin, list->members[i], &response);
+        if (err == ERR_UNSUPPORTED)
+            verdicts[i].support = ADMIN_IGNORES;
+        /* A URL such as http://localhost:2379 can lead to another cluster. */
+        if (err == 0 && (list->header == NULL ||
+                         response->cluster_id != list->header->cluster_id))
+            err = ERR_CLUSTER_ID_MISMATCH;
+    }
+    for (size_t i = 0; i < list->n_members && err == 0; i++)
+        verdicts[i].support =
+            support_in(response, list->members[i]->id, feature);
+    *out = verdicts;
+    *count = list->n_members;
+    return 0;
+}

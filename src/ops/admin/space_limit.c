@@ -1,0 +1,68 @@
+/* Sets and removes the limit of a prefix, which is a role (chorad/space.h). */
+#include "internal.h"
+
+#include "chorad/space.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Every limit has three series in /metrics, and is measured at each scrape. */
+#define LIMITS_MAX 10000
+
+static bool is_limit_of(const char *role, struct bytes prefix)
+{
+    struct buf other = {0};
+    uint64_t bytes;
+    bool is_same =
+        space_limit_parse_role(bytes_of_string(role), &other, &bytes) == 0 &&
+        bytes_cmp(bytes_of(other.data, other.len), prefix) == 0;
+
+    buf_close(&other);
+    return is_same;
+}
+
+static int add_limit_role(struct admin *admin, const struct admin_names *roles,
+                          struct bytes prefix, const char *role,
+                          struct errmsg *msg)
+{
+    size_t others = 0;
+
+    for (size_t i = 0; i < roles->count; i++)
+        others += strstr(roles->items[i], SPACE_LIMIT_ROLE_PREFIX) ==
+                      roles->items[i] &&
+                  !is_limit_of(roles->items[i], prefix);
+    if (others >= LIMITS_MAX)
+        return err_set(msg, ERR_TOOBIG,
+                       "the cluster has %d limits already; remove one first",
+                       LIMITS_MAX);
+    if (strlen(role) > AUTH_NAME_MAX)
+        return err_set(msg, ERR_TOOBIG,
+                       "the prefix is too long, because the name of its role "
+                       "would have %zu bytes instead of at most %d",
+                       strlen(role), AUTH_NAME_MAX);
+    return admin_add_role(admin, role, msg);
+}
+
+/* The new role is added before the old one is deleted, so the prefix always has a limit.
+ * Only roles from the earlier list are deleted, so two commands at once keep each other's. */
+int admin_set_space_limit(struct admin *admin, struct bytes prefix,
+                          const uint64_t *limit_bytes, struct errmsg *msg)
+{
+    char *role =
+        limit_bytes != NULL ? space_limit_role(prefix, *limit_bytes) : NULL;
+    struct admin_names roles = {0};
+    int err = admin_list_roles(admin, &roles, msg);
+    bool had_limit = false;
+
+    if (err == 0 && role != NULL)
+        err = add_limit_role(admin, &roles, prefix, role, msg);
+    for (size_t i = 0; i < roles.count && err == 0; i++) {
+        if (!is_limit_of(roles.items[i], prefix))
+            continue;
+        had_limit = true;
+        if (role == NULL || strcmp(roles.items[i], role) != 0)
+            err = admin_delete_role(admin, roles.items[i], msg);
+    }
+    free(role);
+    return err == 0 && limit_bytes == NULL && !had_limit ? ERR_NOTFOUND : err;
+}
