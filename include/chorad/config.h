@@ -397,6 +397,9 @@ enum config_scope config_flag_scope(const char *name);
  * name of the variable. The caller frees the result. */
 char *config_flag_text(const struct config *config, const char *name);
 char *config_flag_variable(const char *name);
+/* For a name from config_flag_name, returns a valid size as a decimal number, which etcd and
+ * every release accept. Any other value is returned as it is. The caller frees the result. */
+char *config_flag_plain_value(const char *name, const char *text);
 
 /* Logs the settings that were given, by whichever source. */
 void config_log_settings(struct config *config);

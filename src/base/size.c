@@ -5,6 +5,7 @@
 #include "chorad/base/mem.h"
 
 #include <ctype.h>
+#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -58,4 +59,34 @@ int size_parse(const char *text, uint64_t *bytes)
         return ERR_TOOBIG;
     *bytes = (uint64_t)size;
     return 0;
+}
+
+/* Returns whether the text is a number and a bare prefix, such as "8G". */
+static bool size_is_ambiguous(const char *text)
+{
+    char *completed = mem_printf("%siB", text);
+    uint64_t bytes;
+    bool is_ambiguous = size_parse(completed, &bytes) == 0;
+
+    free(completed);
+    return is_ambiguous;
+}
+
+char *size_advice(const char *text, const char *plain_unit)
+{
+    int digits = (int)strspn(text, "0123456789.");
+    uint64_t bytes;
+    int prefix;
+
+    if (size_parse(text, &bytes) == ERR_TOOBIG)
+        return mem_strdup("The size must be less than 8 EiB.");
+    if (!size_is_ambiguous(text))
+        return mem_printf("Expected a size such as 100MB or 8GiB, or a whole "
+                          "number of %s.",
+                          plain_unit);
+    prefix = toupper((unsigned char)text[strlen(text) - 1]);
+    return mem_printf("The unit is ambiguous. Write %.*s%ciB for powers of "
+                      "1024, or %.*s%cB for powers of 1000.",
+                      digits, text, prefix, digits, text,
+                      prefix == 'K' ? 'k' : prefix);
 }

@@ -38,10 +38,10 @@ func TestCommandLineMistakes(t *testing.T) {
 		{"doctor -uroot:secret", 128, `unknown flag -u for`},
 		{"doctor --password secret -hxy", 128, `unknown flag -x for`},
 		{"check --data-dir", 128, "--data-dir requires a value"},
-		{"--quota-backend-bytes 8GiB", 2, "write 8GiB as 8589934592"},
+		{"--quota-backend-bytes 8G", 2, "Write 8GiB for powers of 1024, or 8GB for powers of 1000"},
 		{"--election-timeout 1s", 2, "number of milliseconds"},
 		{"--corrupt-check-time 7d", 2, "hours are the largest unit"},
-		{"--backup-max-wal-bytes 8G", 2, "a size such as 512MiB, 8GiB or 8GB"},
+		{"--backup-max-wal-bytes much", 2, "a size such as 100MB or 8GiB"},
 		{"backup now --timeout 10", 128, "a positive duration such as 30s"},
 		{"backup now --timeout 1d --dial-timeout 1w --command-timeout 99999999d", 128, "for --command-timeout"},
 	} {
@@ -139,6 +139,26 @@ func TestCommandLineCompletion(t *testing.T) {
 				t.Errorf("%s completes %q with %q, want %q", shell, c[0], words, c[1])
 			}
 		}
+	}
+}
+
+func TestCommandLineSizes(t *testing.T) {
+	t.Parallel()
+	cluster := harness.NewCluster(t, harness.Options{}, three...)
+	cluster.Members[0].AddArgs("--quota-backend-bytes=8GiB", "--max-request-bytes=2MB")
+	cluster.Members[1].AddArgs("--quota-backend-bytes=8589934592", "--max-request-bytes=2000000")
+	cluster.Members[2].AddArgs("--quota-backend-bytes=8192Mi", "--max-request-bytes=2MiB")
+	harness.Must(t, cluster.Run())
+	if quota := repairMetric(t, cluster.Members[0], "etcd_server_quota_backend_bytes"); quota != 8<<30 {
+		t.Errorf("the quota is %v", quota)
+	}
+	// The doctor reports only the size that differs, and no other spelling.
+	var d diagnosis
+	if !pollDoctor(func() bool {
+		d = diagnose(t, "--endpoints", cluster.Members[0].Endpoint)
+		return d.has(`settings m3: .*--max-request-bytes=2097152`)
+	}) || d.has(`settings m[12]`) || d.has(`settings .*quota`) {
+		t.Errorf("the doctor found %+v", d.Findings)
 	}
 }
 

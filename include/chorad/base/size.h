@@ -13,4 +13,9 @@ char *size_text(uint64_t bytes);
  * ERR_INVALID, or ERR_TOOBIG from 8 EiB on; *bytes is then unchanged. */
 int size_parse(const char *text, uint64_t *bytes);
 
+/* For a text that size_parse refuses, returns full sentences that say what to write instead.
+ * `plain_unit` is what a number without a unit counts, such as "bytes". The caller frees the
+ * result. */
+char *size_advice(const char *text, const char *plain_unit);
+
 #endif

@@ -54,10 +54,11 @@ static int add_server_flag(const struct server_flag *flag, struct env_list *out,
                        "the value of --%s has a line break or another "
                        "unprintable character",
                        flag->name);
-    /* As in the server, repeated feature gates add up. */
+    /* As in the server, repeated feature gates add up. A size loses its unit,
+     * so that an older release can read the settings after a rollback. */
     value = earlier != NULL && strcmp(flag->name, "feature-gates") == 0
                 ? mem_printf("%s,%s", earlier, flag->value)
-                : mem_strdup(flag->value);
+                : config_flag_plain_value(flag->name, flag->value);
     env_list_set(out, flag->name, value);
     free(value);
     return 0;

@@ -156,13 +156,16 @@ int settings_check_same(const struct site *site, const struct new_host *new,
     for (size_t i = 0; err == 0 && i < new->given.count; i++) {
         const struct env_entry *flag = &new->given.items[i];
         char *name = config_flag_variable(flag->name);
-        const char *value = env_list_get(&saved, name);
+        const char *text = env_list_get(&saved, name);
+        char *value =
+            config_flag_plain_value(flag->name, text != NULL ? text : "");
 
-        if (strcmp(value != NULL ? value : "", flag->value) != 0)
+        if (strcmp(value, flag->value) != 0)
             err = err_set(msg, ERR_EXISTS,
                           "this host is set up with another --%s. Omit the "
                           "flag, and change %s in %s instead",
                           flag->name, name, site->settings);
+        free(value);
         free(name);
     }
     env_list_close(&saved);

@@ -72,7 +72,7 @@ char *config_flag_text(const struct config *config, const char *name)
     case FLAG_BOOL:
         return mem_strdup(*(const bool *)value ? "true" : "false");
     case FLAG_INT:
-    case FLAG_I64:
+    case FLAG_SIGNED_BYTES:
         return mem_printf("%" PRId64, *(const int64_t *)value);
     case FLAG_UINT:
     case FLAG_U64:
@@ -97,4 +97,14 @@ char *config_flag_text(const struct config *config, const char *name)
         break;
     }
     return mem_strdup("");
+}
+
+char *config_flag_plain_value(const char *name, const char *text)
+{
+    const struct flag *flag = flag_find(name, strlen(name));
+    struct config config = {0};
+
+    if (!flag_is_size(flag) || flag_set(flag, &config, text, NULL) < 0)
+        return mem_strdup(text);
+    return config_flag_text(&config, name);
 }

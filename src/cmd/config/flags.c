@@ -7,12 +7,10 @@
 #include "chorad/base/duration.h"
 #include "chorad/base/mem.h"
 #include "chorad/base/quote.h"
-#include "chorad/base/size.h"
 #include "chorad/base/url.h"
 #include "gates.h"
 #include "internal.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -127,26 +125,17 @@ static int number_error(int err, struct errmsg *msg)
 
 /* Integer flags accept no unit suffix, so the advice names the unit that the
  * flag counts in. */
-static int integer_error(const struct flag *flag, const char *text, int err,
-                         struct errmsg *msg)
+static int integer_error(const struct flag *flag, int err, struct errmsg *msg)
 {
     static const char *const units[][2] = {
-        {"-bytes", " of bytes"},
-        {"-megabytes", " of megabytes"},
         {"heartbeat-interval", " of milliseconds"},
         {"election-timeout", " of milliseconds"},
         {"auth-token-ttl", " of seconds"},
         {"cert-validity", " of years"}};
     const char *unit = "";
-    uint64_t bytes;
 
     if (err != ERR_INVALID)
         return number_error(err, msg);
-    if (strstr(flag->name, "-bytes") != NULL && size_parse(text, &bytes) == 0)
-        return err_set(msg, err,
-                       "parse error\nExpected a number of bytes without a "
-                       "unit: write %s as %" PRIu64 ".",
-                       text, bytes);
     for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
         if (strstr(flag->name, units[i][0]) != NULL)
             unit = units[i][1];
@@ -155,22 +144,19 @@ static int integer_error(const struct flag *flag, const char *text, int err,
                    unit);
 }
 
-/* A number without a unit counts units of 1 << `shift` bytes. */
-static int set_size(uint64_t *field, const char *text, int shift,
-                    struct errmsg *msg)
+/* Only a plain number can be negative. */
+static int set_signed_size(int64_t *field, const char *text, struct errmsg *msg)
 {
     uint64_t bytes;
-    int err = value_uint(text, 64, field);
+    int err = value_int(text, field);
 
-    if (err == ERR_INVALID && (err = size_parse(text, &bytes)) == 0)
-        *field = (bytes + (UINT64_C(1) << shift) - 1) >> shift;
+    if (err != ERR_INVALID)
+        return number_error(err, msg);
+    /* The text is no plain number, so a valid size is below 8 EiB. */
+    err = value_size(text, VALUE_BYTES, &bytes, msg);
     if (err == 0)
-        return 0;
-    return err_set(msg, ERR_INVALID,
-                   "%s\nExpected a size such as 512MiB, 8GiB or 8GB, or a "
-                   "number of %s.",
-                   err == ERR_TOOBIG ? "value out of range" : "parse error",
-                   shift == 0 ? "bytes" : "MiB");
+        *field = (int64_t)bytes;
+    return err;
 }
 
 static int set_duration(const struct flag *flag, int64_t *field,
@@ -298,20 +284,21 @@ int flag_set(const struct flag *flag, struct config *config, const char *text,
     case FLAG_BOOL:
         return number_error(value_bool(text, field), msg);
     case FLAG_INT:
-    case FLAG_I64:
-        return integer_error(flag, text, value_int(text, field), msg);
+        return integer_error(flag, value_int(text, field), msg);
     case FLAG_UINT:
     case FLAG_U64:
-        return integer_error(flag, text, value_uint(text, 64, field), msg);
+        return integer_error(flag, value_uint(text, 64, field), msg);
     case FLAG_U32:
         return set_u32(field, text, msg);
     case FLAG_DURATION:
     case FLAG_PERIOD:
         return set_duration(flag, field, text, msg);
     case FLAG_BYTES:
-        return set_size(field, text, 0, msg);
+        return value_size(text, VALUE_BYTES, field, msg);
     case FLAG_MIB:
-        return set_size(field, text, 20, msg);
+        return value_size(text, VALUE_MIB, field, msg);
+    case FLAG_SIGNED_BYTES:
+        return set_signed_size(field, text, msg);
     case FLAG_URLS:
         return set_urls(field, text, msg);
     case FLAG_ORIGINS:
@@ -375,11 +362,11 @@ bool flag_equal(const struct flag *flag, struct config *a, struct config *b)
     case FLAG_BOOL:
         return *(bool *)left == *(bool *)right;
     case FLAG_INT:
-    case FLAG_I64:
     case FLAG_DURATION:
     case FLAG_PERIOD:
     case FLAG_BYTES:
     case FLAG_MIB:
+    case FLAG_SIGNED_BYTES:
     case FLAG_UINT:
     case FLAG_U64:
         return memcmp(left, right, sizeof(int64_t)) == 0;

@@ -13,14 +13,14 @@
     XX(STR, char *)                                                            \
     XX(BOOL, bool)                                                             \
     XX(INT, int64_t)                                                           \
-    XX(I64, int64_t)                                                           \
     XX(UINT, uint64_t)                                                         \
     XX(U64, uint64_t)                                                          \
     XX(U32, uint32_t)                                                          \
     XX(DURATION, int64_t)                                                      \
-    XX(PERIOD, int64_t) /* chorad's own durations, which can be days */        \
-    XX(BYTES, uint64_t) /* chorad's own sizes, which can have a unit */        \
-    XX(MIB, uint64_t)   /* the same in MiB, rounded up */                      \
+    XX(PERIOD, int64_t)       /* chorad's own durations, which can be days */  \
+    XX(BYTES, uint64_t)       /* a size, which can have a unit */              \
+    XX(MIB, uint64_t)         /* the same in MiB, rounded up */                \
+    XX(SIGNED_BYTES, int64_t) /* a size, or a negative number */               \
     XX(URLS, struct url_list)                                                  \
     XX(ORIGINS, struct config_strs) /* URLs or "*" */                          \
     XX(STRS, struct config_strs)    /* in the order given */                   \
@@ -73,6 +73,12 @@ static inline bool flag_is_legacy(const struct flag *flag)
     return flag->status >= FLAG_RENAMED;
 }
 
+static inline bool flag_is_size(const struct flag *flag)
+{
+    return flag->type == FLAG_BYTES || flag->type == FLAG_SIGNED_BYTES ||
+           flag->type == FLAG_MIB;
+}
+
 static inline void *flag_field(const struct flag *flag, struct config *config)
 {
     if (flag_is_legacy(flag))
@@ -98,8 +104,8 @@ void flag_swap(const struct flag *legacy, const struct flag *other,
 bool flag_is_bool(const struct flag *flag);
 
 /* Sets the field from text, and does not change config->set. ERR_INVALID, with
- * the message of Go's or etcd's parser, leaves the field unchanged. For a size,
- * a duration or a malformed integer other than a U32, a second line of the
+ * the message of Go's or etcd's parser, leaves the field unchanged. For a
+ * duration, or a malformed size or integer other than a U32, a second line of the
  * message gives the expected form. */
 int flag_set(const struct flag *flag, struct config *config, const char *text,
              struct errmsg *msg);

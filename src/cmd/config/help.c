@@ -107,6 +107,8 @@ static void print_wrapped(FILE *out, const char *text)
 /* Defaults are printed in quotes, as in etcd's help. */
 static void print_entry(FILE *out, const struct entry *entry)
 {
+    const struct flag *flag;
+
     if (entry->name == NULL) {
         (void)fprintf(out, "\n%s:\n", entry->text);
         return;
@@ -116,6 +118,12 @@ static void print_entry(FILE *out, const struct entry *entry)
         (void)fprintf(out, " '%s'", entry->def);
     (void)fprintf(out, "%s\n", entry->mark);
     print_wrapped(out, entry->text);
+    flag = flag_find(entry->name, strlen(entry->name));
+    if (flag_is_size(flag) && !flag_is_legacy(flag))
+        (void)fprintf(out,
+                      "    Takes a size such as 100MB or 8GiB, or a number of "
+                      "%s.\n",
+                      flag->type == FLAG_MIB ? "MiB" : "bytes");
     if (strcmp(entry->name, "feature-gates") == 0) {
         /* As in etcd's help, the gates are listed below their flag. */
         for (size_t i = 0; gates_help(i) != NULL; i++)

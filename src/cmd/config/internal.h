@@ -19,6 +19,16 @@
 int value_uint(const char *text, unsigned bits, uint64_t *out);
 int value_int(const char *text, int64_t *out);
 
+/* The unit that a size setting counts in. */
+enum value_unit { VALUE_BYTES = 1, VALUE_MIB = 1 << 20 };
+
+/* Parses any size setting. A plain number, as for value_uint, counts `unit`. A
+ * number with a unit, as for size_parse, is rounded up to a whole `unit`.
+ * ERR_INVALID leaves *out unchanged; the message's first line is that of Go's
+ * flag package. */
+int value_size(const char *text, enum value_unit unit, uint64_t *out,
+               struct errmsg *msg);
+
 /* As strconv.ParseBool. */
 int value_bool(const char *text, bool *out);
 

@@ -62,7 +62,7 @@ static struct log_field field_of(const struct flag *flag, struct config *config,
     case FLAG_BOOL:
         return LOG_BOOL(name, *(const bool *)value);
     case FLAG_INT:
-    case FLAG_I64:
+    case FLAG_SIGNED_BYTES:
         return LOG_I64(name, *(const int64_t *)value);
     case FLAG_UINT:
     case FLAG_U64:

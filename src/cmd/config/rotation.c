@@ -3,6 +3,7 @@
 #include "rotation.h"
 
 #include "chorad/json.h"
+#include "internal.h"
 
 #include <string.h>
 #include <strings.h>
@@ -45,6 +46,21 @@ static enum json_type read_rotation_field(struct log_rotation *out,
     return json_type_int;
 }
 
+/* Reads a maxsize that is a string, such as "1GiB". */
+static int read_rotation_size(struct log_rotation *out, const char *text,
+                              struct errmsg *msg)
+{
+    struct errmsg why = {0};
+    uint64_t mib;
+
+    if (value_size(text, VALUE_MIB, &mib, &why) < 0)
+        return err_set(msg, ERR_INVALID,
+                       "invalid log rotation config: \"maxsize\": %s",
+                       why.text);
+    out->max_bytes = (mib < MIB_MAX ? mib : MIB_MAX) * MIB;
+    return 0;
+}
+
 int rotation_parse(struct config *config, struct errmsg *msg)
 {
     const char *text = config->log_rotation_config_json;
@@ -68,6 +84,10 @@ int rotation_parse(struct config *config, struct errmsg *msg)
                         "field", field.key,
                         "The fields are maxsize, maxage, maxbackups, localtime "
                         "and compress. --log-outputs sets the file name.");
+        else if (err == 0 && strcasecmp(field.key, "maxsize") == 0 &&
+                 json_object_is_type(field.val, json_type_string))
+            err =
+                read_rotation_size(out, json_object_get_string(field.val), msg);
         else if (err == 0 && field.val != NULL &&
                  !json_object_is_type(field.val, type))
             err = err_set(

@@ -1,7 +1,9 @@
-/* Parses numbers and booleans in Go's syntax, and manages string lists. */
+/* Parses sizes, and numbers and booleans in Go's syntax, and manages string
+ * lists. */
 #include "internal.h"
 
 #include "chorad/base/mem.h"
+#include "chorad/base/size.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -104,6 +106,26 @@ int value_int(const char *text, int64_t *out)
         return ERR_TOOBIG;
     *out = negative ? (int64_t)(0 - n) : (int64_t)n;
     return 0;
+}
+
+/* The plain number is tried first, because "0x1B" is hexadecimal for etcd. */
+int value_size(const char *text, enum value_unit unit, uint64_t *out,
+               struct errmsg *msg)
+{
+    uint64_t bytes;
+    char *advice;
+    int err = value_uint(text, 64, out);
+
+    if (err == ERR_INVALID && (err = size_parse(text, &bytes)) == 0)
+        *out = (bytes + (uint64_t)unit - 1) / (uint64_t)unit;
+    if (err == 0)
+        return 0;
+    advice = size_advice(text, unit == VALUE_MIB ? "MiB" : "bytes");
+    err = err_set(msg, ERR_INVALID, "%s\n%s",
+                  err == ERR_TOOBIG ? "value out of range" : "parse error",
+                  advice);
+    free(advice);
+    return err;
 }
 
 /* As in Go, "yes" and "on" are invalid. The YAML reader has its own words for

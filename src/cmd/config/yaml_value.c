@@ -96,7 +96,6 @@ static enum node_kind kind_wanted(const struct flag *flag)
     case FLAG_BOOL:
         return KIND_BOOL;
     case FLAG_INT:
-    case FLAG_I64:
     case FLAG_UINT:
     case FLAG_U64:
     case FLAG_U32:
@@ -104,6 +103,7 @@ static enum node_kind kind_wanted(const struct flag *flag)
     case FLAG_PERIOD:
     case FLAG_BYTES:
     case FLAG_MIB:
+    case FLAG_SIGNED_BYTES:
         return KIND_NUMBER;
     case FLAG_STRS:
         return KIND_LIST;
@@ -216,8 +216,7 @@ int setting_read(const struct flag *flag, const struct tree_node *node,
 {
     enum node_kind wanted = kind_wanted(flag);
     enum node_kind kind = setting_kind(node);
-    bool has_unit =
-        is_duration(flag) || flag->type == FLAG_BYTES || flag->type == FLAG_MIB;
+    bool has_unit = is_duration(flag) || flag_is_size(flag);
     struct errmsg why = {0};
     int err = 0;
 

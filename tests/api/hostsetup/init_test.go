@@ -34,7 +34,7 @@ func TestInitRefusesBadSettings(t *testing.T) {
 	harness.Must(t, err)
 	defer busy.Close()
 	for flags, want := range map[string]string{
-		"--quota-backend-bytes 8GiB":                           "write 8GiB as 8589934592",
+		"--quota-backend-bytes 8G":                             "Write 8GiB for powers of 1024",
 		"--quota-backend-byte 1":                               "Did you mean --quota-backend-bytes",
 		"--heartbeat-interval 500":                             "5 times",
 		"--peer-cert-file /a":                                  "its own certificates",
@@ -90,6 +90,28 @@ func TestInitResumes(t *testing.T) {
 	}
 	harness.Must(t, harness.ManagedPut(h.Client(h), "key"))
 	h.Fails("already exists", init...)
+}
+
+// The settings file must stay readable for a release that refuses units.
+func TestSizesAreWrittenAsNumbers(t *testing.T) {
+	t.Parallel()
+	m1 := harness.NewManagedHost(t, "m1")
+	m1.Run("init", "--name", "m1", "--quota-backend-bytes", "8GiB", "--bootstrap-defrag-threshold-megabytes=1GiB")
+	requireVariables(m1, map[string]string{"ETCD_QUOTA_BACKEND_BYTES": "8589934592",
+		"ETCD_BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES": "1024"})
+
+	// A resumed command compares the sizes, and not their spelling.
+	text, err := os.ReadFile(settingsFile(m1))
+	harness.Must(t, err)
+	harness.WriteFile(t, settingsFile(m1), strings.Replace(string(text), "8589934592", "8192MiB", 1), 0o600)
+	harness.WriteFile(t, m1.File("init-unfinished"), "", 0o600)
+	m1.Fails("change ETCD_QUOTA_BACKEND_BYTES in", "init", "--name", "m1", "--quota-backend-bytes=8GB")
+	m1.Run("init", "--name", "m1", "--quota-backend-bytes=8GiB")
+	m1.FinishSetup()
+
+	m2 := harness.NewManagedHost(t, "m2")
+	m2.Run("join", m1.Invite("m2"), "--max-request-bytes=2MB")
+	requireVariables(m2, map[string]string{"ETCD_QUOTA_BACKEND_BYTES": "8589934592", "ETCD_MAX_REQUEST_BYTES": "2000000"})
 }
 
 func TestInitRefusesLeftovers(t *testing.T) {

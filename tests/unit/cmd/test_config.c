@@ -423,7 +423,7 @@ static const struct {
     {"[]", NOT_JSON},
     {"7", NOT_JSON},
     {"null", NOT_JSON},
-    {"{\"maxsize\":\"a\"}", NOT_RIGHT "\"maxsize\" must be a whole number"},
+    {"{\"maxsize\":\"a\"}", NOT_RIGHT "\"maxsize\": parse error"},
     {"{\"maxage\":1.5}", NOT_RIGHT "\"maxage\" must be a whole number"},
     {"{\"maxbackups\":{\"a\":[]}}",
      NOT_RIGHT "\"maxbackups\" must be a whole number"},

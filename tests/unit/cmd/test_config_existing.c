@@ -89,12 +89,14 @@ static void expect_no(const char *text)
 }
 
 /* Loads one setting from a flag (0), a variable (1) or a file (2). */
-static void load_setting(int source, const char *name, const char *value)
+static enum config_action try_setting(int source, const char *name,
+                                      const char *value)
 {
     static const char upper[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
     const char *prefixes[] = {"--", "ETCD_", ""};
     char *text = mem_printf("%s%s%s%s", prefixes[source], name,
                             source == 2 ? ": " : "=", value);
+    enum config_action action;
 
     for (char *at = text; source == 1 && *at != '='; at++) {
         if (*at == '-')
@@ -103,12 +105,18 @@ static void load_setting(int source, const char *name, const char *value)
             *at = upper[*at - 'a'];
     }
     if (source == 2)
-        assert_int_equal(load_yaml(text), CONFIG_RUN);
+        action = load_yaml(text);
     else
-        assert_int_equal(source == 0 ? load(WORDS(text), WORDS())
-                                     : load(WORDS(), WORDS(text)),
-                         CONFIG_RUN);
+        action = source == 0 ? load(WORDS(text), WORDS())
+                             : load(WORDS(), WORDS(text));
     free(text);
+    return action;
+}
+
+static void load_setting(int source, const char *name, const char *value)
+{
+    if (try_setting(source, name, value) != CONFIG_RUN)
+        fail_msg("%s=%s from source %d: %s", name, value, source, msg.text);
 }
 
 static void test_renamed_flags_equal_their_successors(void **state)
@@ -436,6 +444,100 @@ static void test_units(void **state)
     expect("Expected a duration such as 30s, 10m, 12h or 7d");
 }
 
+/* The last column is the text that a member sends to a joining host and to the
+ * doctor. Older releases read it, so it must be a plain number. */
+static void test_etcd_sizes(void **state)
+{
+#define QUOTA "quota-backend-bytes"
+#define REQUEST "max-request-bytes"
+#define DEFRAG "bootstrap-defrag-threshold-megabytes"
+    static const char *const cases[][3] = {
+        {QUOTA, "8GiB", "8589934592"},
+        {QUOTA, "100MB", "100000000"},
+        {QUOTA, "1.5 gi", "1610612736"},
+        {QUOTA, "0B", "0"},
+        {REQUEST, "10MiB", "10485760"},
+        {DEFRAG, "1GiB", "1024"},
+        {DEFRAG, "100MB", "96"},
+        {"experimental-" DEFRAG, "1GiB", "1024"},
+        /* etcd accepts these too. */
+        {QUOTA, "0", "0"},
+        {QUOTA, "-1", "-1"},
+        {QUOTA, "+1_000", "1000"},
+        {QUOTA, "0x1B", "27"},
+        {QUOTA, "010", "8"},
+        {QUOTA, "-9223372036854775808", "-9223372036854775808"},
+        {REQUEST, "18446744073709551615", "18446744073709551615"},
+        {DEFRAG, "100", "100"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < 3 * COUNT(cases); i++) {
+        const char *const *row = cases[i / 3];
+        char *text;
+
+        load_setting((int)(i % 3), row[0], row[1]);
+        text = config_flag_text(
+            &config, strstr(row[0], DEFRAG) != NULL ? DEFRAG : row[0]);
+        assert_string_equal(text, row[2]);
+        free(text);
+    }
+}
+
+static void test_size_errors(void **state)
+{
+    static const char *const cases[][3] = {
+        {QUOTA, "8G",
+         "parse error\nThe unit is ambiguous. Write 8GiB for powers of 1024, "
+         "or 8GB for powers of 1000."},
+        {REQUEST, "1.5 k", "Write 1.5KiB for powers of 1024, or 1.5kB for"},
+        {DEFRAG, "100m", "Write 100MiB for powers of 1024, or 100MB for"},
+        {DEFRAG, "1.5",
+         "parse error\nExpected a size such as 100MB or 8GiB, or a whole "
+         "number of MiB."},
+        {QUOTA, "-1GB", "or a whole number of bytes."},
+        {QUOTA, "G", "or a whole number of bytes."},
+        {QUOTA, "8GiG", "or a whole number of bytes."},
+        {REQUEST, "-1", "parse error\nExpected a size"},
+        {QUOTA, "9223372036854775808", "value out of range"},
+        {QUOTA, "8388608TiB", "value out of range\nThe size must be less"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < 3 * COUNT(cases); i++) {
+        const char *const *row = cases[i / 3];
+
+        assert_int_not_equal(try_setting((int)(i % 3), row[0], row[1]),
+                             CONFIG_RUN);
+        expect(row[2]);
+    }
+}
+
+/* This fails if a new size flag gets the type of a plain number. */
+static void test_every_size_flag_takes_a_unit(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < flag_count; i++)
+        if (strstr(flag_table[i].name, "bytes") != NULL ||
+            strstr(flag_table[i].name, "size") != NULL)
+            load_setting(0, flag_table[i].name, "100MB");
+}
+
+static void test_log_size(void **state)
+{
+#define ROTATE(size)                                                           \
+    load(WORDS("--enable-log-rotation", "--log-outputs=a.log",                 \
+               "--log-rotation-config-json={\"maxsize\": \"" size "\"}"),      \
+         WORDS())
+    (void)state;
+    assert_int_equal(ROTATE("1GiB"), CONFIG_RUN);
+    assert_int_equal(config.log_rotation.max_bytes, 1 << 30);
+    assert_int_equal(ROTATE("1kB"), CONFIG_RUN);
+    assert_int_equal(config.log_rotation.max_bytes, 1 << 20);
+    assert_int_equal(ROTATE("1G"), CONFIG_BAD_SETTING);
+    expect("Write 1GiB for powers of 1024, or 1GB for");
+}
+
 static void test_trimmed_variables(void **state)
 {
     static const char *const cases[][2] = {
@@ -497,6 +599,10 @@ int main(void)
         cmocka_unit_test(test_yaml_limits),
         cmocka_unit_test(test_variable_warnings),
         cmocka_unit_test(test_units),
+        cmocka_unit_test(test_etcd_sizes),
+        cmocka_unit_test(test_size_errors),
+        cmocka_unit_test(test_every_size_flag_takes_a_unit),
+        cmocka_unit_test(test_log_size),
         cmocka_unit_test(test_trimmed_variables),
         cmocka_unit_test(test_trimmed_name_stays_in_the_cluster),
     };
