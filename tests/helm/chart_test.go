@@ -131,6 +131,26 @@ func TestChartKeepsValuesIntact(t *testing.T) {
 	}
 }
 
+// The image may hold a release that refuses units, and another spelling must not restart the members.
+func TestChartRendersQuotaInBytes(t *testing.T) {
+	for quota, want := range map[string]string{"8GiB": "8589934592", "8Gi": "8589934592", "100MB": "100000000",
+		"1.1 kb": "1100", "1.1GiB": "1181116006", ".5TiB": "549755813888", "010MB": "10000000", "4096B": "4096",
+		"'8589934592'": "8589934592", "8e9": "8000000000"} {
+		set := ofType[*appsv1.StatefulSet](mustRender(t, release{name: "store", namespace: "apps", values: "quota: " + quota}))[0]
+		if args := set.Spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "--quota-backend-bytes="+want) {
+			t.Errorf("quota %s: %s is not in %q", quota, want, args)
+		}
+	}
+	for quota, want := range map[string]string{"8G": "Write 8GiB for powers of 1024, or 8GB for powers of 1000",
+		"much": "such as 100MB or 8GiB", "-1GB": "such as", "'1.5'": "such as", "'010'": "such as", "''": "such as",
+		"0GB": "at least 1 byte", "8388608TiB": "less than 8 EiB", "0": "quota", "1.5": "quota"} {
+		_, err := release{name: "store", namespace: "apps", values: "quota: " + quota}.render()
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("quota %s: error %v, want %q", quota, err, want)
+		}
+	}
+}
+
 func TestChartNamesFit(t *testing.T) {
 	objects := mustRender(t, release{name: strings.Repeat("a", 53), namespace: "apps",
 		values: everyValue + "restore: {toRevision: 20000000}"})

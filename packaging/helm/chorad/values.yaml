@@ -27,7 +27,7 @@ storage:
   size: 10Gi # at least four times the quota, plus 1 GiB for the WAL
   className: "" # the default class if empty
 
-quota: 2147483648 # bytes
+quota: 2147483648 # bytes, or a size such as 8GiB or 500MB
 compactionRetention: 1h # "0" disables automatic compaction
 
 resources:

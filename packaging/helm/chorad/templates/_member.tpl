@@ -32,7 +32,7 @@ spec:
         - --listen-metrics-urls=http://0.0.0.0:2381
         - --bootstrap-require-all
         - --auto-rejoin
-        - --quota-backend-bytes={{ int64 .Values.quota }}
+        - --quota-backend-bytes={{ include "chorad.quotaBytes" . }}
         - {{ print "--auto-compaction-retention=" .Values.compactionRetention | quote }}
         {{- if .Values.console.enabled }}
         - --listen-console-urls={{ $client }}://0.0.0.0:8080
@@ -100,6 +100,32 @@ spec:
       secret: {secretName: {{ quote . }}, defaultMode: 0440}
     {{- end }}
     {{- include "chorad.items" .Values.extraVolumes | indent 4 }}
+{{- end }}
+
+{{/*
+The quota in bytes, with the units of size_parse in the server. The chart converts it, because
+the image may hold a release that refuses units, and so that another spelling restarts no pod.
+*/}}
+{{- define "chorad.quotaBytes" -}}
+{{- $quota := .Values.quota }}
+{{- if and (typeIs "string" $quota) (not (regexMatch "^[1-9][0-9]{0,17}$" (toString $quota))) }}
+{{- $number := regexFind "^([0-9]+[.]?[0-9]*|[.][0-9]+)" $quota }}
+{{- $unit := regexReplaceAll "^ +" (trimPrefix $number $quota) "" | lower }}
+{{- if and $number (regexMatch "^[kmgt]$" $unit) }}
+{{- fail (printf "The unit of quota %q is ambiguous. Write %s%siB for powers of 1024, or %s%sB for powers of 1000." $quota $number (upper $unit) $number (upper $unit | replace "K" "k")) }}
+{{- else if not (and $number (regexMatch "^(b|[kmgt](b|i|ib))$" $unit)) }}
+{{- fail (printf "quota %q is not valid. Write a size such as 100MB or 8GiB, or a whole number of bytes." $quota) }}
+{{- end }}
+{{- $bytes := float64 $number }}
+{{- range until (get (dict "b" 0 "k" 1 "m" 2 "g" 3 "t" 4) (trunc 1 $unit)) }}
+{{- $bytes = mulf $bytes (ternary 1024 1000 (contains "i" $unit)) }}
+{{- end }}
+{{- $quota = addf $bytes 0.5 | floor }}
+{{- if or (lt $quota 1.0) (ge $quota 9223372036854775808.0) }}
+{{- fail (printf "quota %q is out of range. It must be at least 1 byte and less than 8 EiB." .Values.quota) }}
+{{- end }}
+{{- end }}
+{{- int64 $quota }}
 {{- end }}
 
 {{/* Changes if an upgrade restarts the members. */}}
