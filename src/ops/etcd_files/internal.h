@@ -37,8 +37,9 @@ bool etcd_file_read(const char *path, struct snapshot_info *info,
 
 /* ---- stale_database.c ---- */
 
-/* Renames the file `name` of the data directory to db.stale, and logs that. */
-int leftover_rename_to_stale(const char *data_dir, const char *name,
-                             struct errmsg *msg);
+/* Renames a database that is stale without regard to the WAL. Returns whether that was `db`
+ * itself. */
+bool leftover_retire_at_startup(const char *data_dir,
+                                const struct leftover *db);
 
 #endif

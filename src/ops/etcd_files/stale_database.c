@@ -1,6 +1,6 @@
 /* Decides that etcd's database is stale. For a command, it is stale as soon as the store
  * has newer writes. A member renames it to db.stale only once etcd can no longer get those
- * writes from the WAL. */
+ * writes from the WAL, or at startup if it was never imported or has a successor. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -12,8 +12,8 @@
 
 /* ---- in a member ---- */
 
-int leftover_rename_to_stale(const char *data_dir, const char *name,
-                             struct errmsg *msg)
+static int leftover_rename_to_stale(const char *data_dir, const char *name,
+                                    struct errmsg *msg)
 {
     struct data_path from = data_path(data_dir, name);
     struct data_path to = etcd_files_unused_path(data_dir, DATA_ETCD_DB_STALE);
@@ -27,6 +27,30 @@ int leftover_rename_to_stale(const char *data_dir, const char *name,
                          "take backups with `etcdctl snapshot save`; to return "
                          "to etcd, use `chorad export`"));
     return err;
+}
+
+static void retire_now(const char *data_dir, const char *name)
+{
+    struct errmsg msg = {""};
+
+    if (leftover_rename_to_stale(data_dir, name, &msg) < 0)
+        log_warn("failed to retire etcd's database",
+                 LOG_STR("error", msg.text));
+}
+
+bool leftover_retire_at_startup(const char *data_dir, const struct leftover *db)
+{
+    /* A note would make the next run of etcd here count as its return. */
+    if (!db->was_imported) {
+        retire_now(data_dir, db->name);
+        return true;
+    }
+    /* If etcd is started while its database is named db.frozen, it can build a new
+     * one from a complete WAL. db.frozen is then the older of the two. */
+    if (file_exists(data_path(data_dir, DATA_ETCD_DB).text) &&
+        file_exists(data_path(data_dir, DATA_ETCD_DB_FROZEN).text))
+        retire_now(data_dir, DATA_ETCD_DB_FROZEN);
+    return false;
 }
 
 static int remove_empty_leftover(const char *data_dir,
