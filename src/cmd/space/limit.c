@@ -20,6 +20,7 @@ static int read_limit_change(const struct options *options,
                              struct limit_change *change, struct errmsg *msg)
 {
     const char *size = options->args[1];
+    char *advice;
 
     change->prefix = bytes_of_string(options->args[0]);
     change->removes = strcmp(size, "none") == 0;
@@ -32,10 +33,12 @@ static int read_limit_change(const struct options *options,
          change->limit_bytes <= INT64_MAX) ||
         size_parse(size, &change->limit_bytes) == 0)
         return 0;
-    return err_set(msg, ERR_INVALID,
-                   "invalid size \"%.40s\": expected a size such as 100MB or "
-                   "8GiB, a number of bytes, or none",
-                   size);
+    advice = size_advice(size, "bytes");
+    (void)err_set(msg, ERR_INVALID,
+                  "invalid size \"%.40s\". %s To remove the limit, write none.",
+                  size, advice);
+    free(advice);
+    return ERR_INVALID;
 }
 
 /* Prints the usage only if the endpoint reports it. */

@@ -65,7 +65,7 @@ func TestMistakes(t *testing.T) {
 	chorad(t, s, "space", "--top", "1001").Expect(t, 128, "at most 1000")
 	chorad(t, s, "space", "limit", "/a").Expect(t, 128, "exactly two arguments")
 	chorad(t, s, "space", "limit", "", "1MB").Expect(t, 128, "the prefix is empty")
-	chorad(t, s, "space", "limit", "/a", "8G").Expect(t, 128, "such as 100MB or 8GiB")
+	chorad(t, s, "space", "limit", "/a", "8G").Expect(t, 128, "Write 8GiB")
 	chorad(t, s, "space", "limit", strings.Repeat("a", 500), "1MB").Expect(t, 1, "the prefix is too long")
 	chorad(t, s, "space", "limit", "/a", "none").Expect(t, 0, "has no limit")
 	if roles := s.Etcdctl("role", "list").Expect(t, 0, ""); roles != "" {
