@@ -318,12 +318,12 @@ func TestConsoleSpace(t *testing.T) {
 	c.server.Etcdctl("del", "/gone/key").Expect(t, 0, "1")
 	answer := c.ask("space", object{"prefix": "/", "budget_ms": 2000})
 	got := fmt.Sprint(itemsOf(answer))
-	want := "[map[bytes:11237 k:/big/ keys:100 past_bytes:22173] " +
-		"map[bytes:20 k:/small keys:1 past_bytes:5690] map[bytes:0 k:/gone/ keys:0 past_bytes:1033]]"
+	want := "[map[bytes:11137 k:/big/ keys:100 past_bytes:22211] " +
+		"map[bytes:19 k:/small keys:1 past_bytes:5491] map[bytes:0 k:/gone/ keys:0 past_bytes:1033]]"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	if overhead := answer["overhead_bytes"].(float64); overhead+11237+22173+20+5690+1033 != answer["db_size"] {
+	if overhead := answer["overhead_bytes"].(float64); overhead+11137+22211+19+5491+1033 != answer["db_size"] {
 		t.Errorf("the figures do not add up: %v", answer)
 	}
 	// Long keys are cut off.

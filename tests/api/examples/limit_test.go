@@ -95,7 +95,7 @@ func testFaultyWriter(t *testing.T, all programs) {
 		}
 	}
 	for _, host := range r.hosts {
-		if strings.Contains(host.Member.Log(), "NOSPACE") {
+		if strings.Contains(host.Member.Output(), "NOSPACE") {
 			t.Errorf("%s has raised an alarm", host.Name)
 		}
 	}
