@@ -30,9 +30,9 @@ func TestCharts(t *testing.T) {
 	u.until(`document.querySelectorAll(".chart canvas").length === 11`)
 	u.until(`/Write latency\s+p95 target 20 ms\s+p50 .*\s+p95 .*\s+p99 /.test(document.querySelector(".charts").innerText)`)
 	u.until(`[...document.querySelectorAll(".chart canvas")].every((one) => one.getContext("2d").getImageData(0, 0, one.width, one.height).data.some((byte) => byte))`)
-	u.until(`/used \d\d KB/.test(document.querySelector(".charts").innerText)`)
+	u.until(`/used \d\d kB/.test(document.querySelector(".charts").innerText)`)
 	m.put("/charts/big", strings.Repeat("some text ", 50000))
-	u.until(`/used \d\d\d KB/.test(document.querySelector(".charts").innerText)`)
+	u.until(`/used \d\d\d kB/.test(document.querySelector(".charts").innerText)`)
 	u.click("6 hours")
 	u.until(`location.hash.includes("span=6h")`)
 

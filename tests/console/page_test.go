@@ -121,7 +121,7 @@ func TestLongValue(t *testing.T) {
 	text, _ := json.Marshal(rows)
 	m.put("/value/long", string(text))
 	u := visit(t, m, "#/keys?in=/value/&key=/value/long")
-	u.see("Showing the first 256 KB of 313 KB")
+	u.see("Showing the first 262 kB of 320 kB")
 	u.click("Edit")
 	u.until(`document.querySelector(".CodeMirror")`)
 }

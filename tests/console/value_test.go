@@ -146,7 +146,7 @@ func TestLargeValue(t *testing.T) {
 	dir := t.TempDir()
 	u.must(u.tab.Downloads(dir))
 	u.to("#/keys?key=/large")
-	u.see("Showing the first 256 KB of 4.0 MB")
+	u.see("Showing the first 262 kB of 4.2 MB")
 	u.until(`document.querySelector(".value .text").textContent.length < 256 * 1024`)
 	u.until(`[...document.querySelectorAll("button")].find((one) => one.textContent === "Edit").disabled`)
 	u.click("Download")

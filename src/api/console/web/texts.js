@@ -661,6 +661,7 @@ export const texts = {
     keys: "Keys",
     live: "Current data",
     past: "Old versions",
+    total: "Total",
     exact: "Size of the current keys and values, and of the old versions and deleted keys that compaction would remove.",
     smaller: (/** @type {string} */ rows) => `${rows} smaller`,
     outside: "Other prefixes",

@@ -10,13 +10,16 @@ export const number = (n) => count.format(n);
  */
 export const digits = (text) => (/^(\d+|\d{1,3}([,\s]\d{3})+)$/.test(text.trim()) ? text.replace(/\D/g, "") : "");
 
-/** @param {number | undefined} bytes */
+/**
+ * Uses powers of 1000, as etcdctl and chorad's commands do.
+ * @param {number | undefined} bytes
+ */
 export function size(bytes) {
   if (bytes === undefined) return "";
   if (bytes < 1000) return `${bytes} B`;
-  const step = bytes < 1024 * 1000 ? 1 : bytes < 1024 ** 2 * 1000 ? 2 : 3;
-  const value = bytes / 1024 ** step;
-  return `${value < 10 ? value.toFixed(1) : Math.round(value)} ${["", "KB", "MB", "GB"][step]}`;
+  const step = bytes < 1e6 ? 1 : bytes < 1e9 ? 2 : 3;
+  const value = bytes / 1000 ** step;
+  return `${value < 10 ? value.toFixed(1) : Math.round(value)} ${["", "kB", "MB", "GB"][step]}`;
 }
 
 /**

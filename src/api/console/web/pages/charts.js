@@ -19,9 +19,7 @@ const unit = (write, least) => Object.assign((/** @type {number} */ n) => write(
 const short = (/** @type {number} */ n) => (n < 10 ? String(Math.round(n * 10) / 10) : number(Math.round(n)));
 const plain = unit(short, 4);
 const ms = unit((n) => (n >= 1000 ? `${short(n / 1000)} s` : `${n < 10 ? Math.round(n * 100) / 100 : short(n)} ms`), 1);
-const bytes = Object.assign(unit((n) => size(Math.round(n)), 4096), {
-  step: (/** @type {number} */ most) => 2 ** Math.ceil(Math.log2(most / 3)),
-});
+const bytes = unit((n) => size(Math.round(n)), 4000);
 const share = unit((n) => `${short(n * 100)} %`, 0.1);
 
 const percentiles = (/** @type {string} */ name) => /** @type {const} */ ([

@@ -16,12 +16,12 @@ const ROWS_SHOWN = 30;
 /** @type {(label: string, usage: Usage) => any} */
 const summaryRow = (label, usage) => m("tr.dim", [
   m("td", label), m("td.right", number(usage.keys)), m("td.right", size(usage.bytes)),
-  m("td.right", size(usage.past_bytes)), m("td.bars"),
+  m("td.right", size(usage.past_bytes)), m("td.right", size(usage.bytes + usage.past_bytes)), m("td.bars"),
 ]);
 
 /** @type {(label: string, bytes: number) => any} */
 const totalRow = (label, bytes) => m("tr.dim", [
-  m("td", { colspan: 2 }, label), m("td.right", { colspan: 2 }, size(bytes)), m("td.bars"),
+  m("td", { colspan: 4 }, label), m("td.right", size(bytes)), m("td.bars"),
 ]);
 
 /**
@@ -64,7 +64,7 @@ const limitTable = (limits) => m(".scroll", m("table.limits", [
 export function Space({ attrs: first }) {
   /** @type {any} */
   let told;
-  let [lacks, at] = [false, ""];
+  let [lacks, at, reveals] = [false, "", Boolean(first.open)];
   const look = async (/** @type {string} */ prefix) => {
     at = prefix;
     try {
@@ -77,6 +77,12 @@ export function Space({ attrs: first }) {
     }
     m.redraw();
   };
+  // A link to this section scrolls to it, once the table has its rows.
+  const reveal = (/** @type {{dom: Element}} */ { dom }) => {
+    if (!reveals || !told) return;
+    reveals = false;
+    dom.scrollIntoView();
+  };
   return {
     oninit: () => { look(""); },
     view: ({ attrs: { all, again } }) => {
@@ -86,7 +92,7 @@ export function Space({ attrs: first }) {
       const most = Math.max(
         1, ...(told?.items ?? []).map((/** @type {any} */ one) => one.bytes + one.past_bytes)
       );
-      return m("section.fields", [
+      return m("section.fields", { onupdate: reveal }, [
         m("h1", t.title),
         (full.length > 0 || first.open) && m("ol.steps", [
           m("li", t.see),
@@ -116,7 +122,7 @@ export function Space({ attrs: first }) {
         told?.items.length > 0 && m(".scroll", m("table", [
           m("thead", m("tr", [
             m("th", t.prefix), m("th.right", t.keys), m("th.right", t.live), m("th.right", t.past),
-            m("th.bars"),
+            m("th.right", t.total), m("th.bars"),
           ])),
           m("tbody", told.items.slice(0, ROWS_SHOWN).map((/** @type {any} */ one) => {
             const key = unnamed(one, "k") ?? "";
@@ -127,7 +133,7 @@ export function Space({ attrs: first }) {
                 show(key),
               ) : m("a", { href: href("keys", { in: key.slice(0, key.lastIndexOf("/") + 1), key }) }, show(key))),
               m("td.right", number(one.keys)), m("td.right", size(one.bytes)),
-              m("td.right", size(one.past_bytes)),
+              m("td.right", size(one.past_bytes)), m("td.right", size(one.bytes + one.past_bytes)),
               m("td.bars", m("svg", { width: "100%", height: 8, "aria-hidden": "true" }, [
                 m("rect.free", { width: `${(one.bytes + one.past_bytes) / most * 100}%`, height: 8 }),
                 m("rect", { width: `${one.bytes / most * 100}%`, height: 8 }),

@@ -57,8 +57,7 @@ export function ChartOf() {
   /** @type {any} */
   let latest;
 
-  const options = (/** @type {any} */ { from, end, unit, target, lines: all }, /** @type {string} */ dim, /** @type {string} */ line) => {
-    const most = Math.max(unit.least, ...all.flatMap((/** @type {Line} */ one) => one.points.map((n) => n ?? 0)));
+  const options = (/** @type {any} */ { from, end, unit, target }, /** @type {string} */ dim, /** @type {string} */ line) => {
     const font = { size: 11, family: getComputedStyle(document.body).fontFamily };
     return {
       animation: false, responsive: true, maintainAspectRatio: false, parsing: false, normalized: true,
@@ -75,7 +74,7 @@ export function ChartOf() {
           // Equal widths put a moment at the same place in each chart. Only a longer label widens an axis.
           afterFit: (/** @type {any} */ scale) => { scale.width = Math.max(AXIS_WIDTH, scale.width); },
           grid: { color: line, drawBorder: false, drawTicks: false },
-          ticks: { color: dim, font, maxTicksLimit: 4, callback: unit, stepSize: unit.step?.(most) },
+          ticks: { color: dim, font, maxTicksLimit: 4, callback: unit },
         },
       },
     };
