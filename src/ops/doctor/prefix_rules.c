@@ -49,13 +49,18 @@ void rule_compaction(struct diagnosis *d)
     member_set rest = set_where(d, member_responds);
     const struct doctor_member *found = NULL;
     const struct doctor_member *member;
+    bool is_known = false;
 
     while ((member = set_take(d, &rest)) != NULL) {
         if (member_nears_quota(member) || d->cluster->nospace_alarm)
             return;
         if (piles_up_history(member))
             found = member;
+        is_known |= member->facts[DOCTOR_COMPACTED] > 0 ||
+                    !isnan(member->facts[DOCTOR_HISTORY_BYTES]);
     }
+    if (!is_known)
+        diagnosis_skip(d, "no member reports the size of its history");
     if (found == NULL)
         return;
     diagnosis_report(

@@ -148,7 +148,7 @@ static uint64_t slack_of(const struct store_env *env, const struct lmdb_db *db)
     struct sampler s = {.tree = {.v = &v, .depth = db->depth}};
     const struct sampled_page root = {
         .id = db->root, .depth = 1, .budget = SAMPLE_LEAVES};
-    struct leaf_counts counts;
+    struct leaf_counts counts = {0};
     double saved_pages;
 
     CHECK(mdb_env_get_fd(env->mdb, &s.fd) == 0);
