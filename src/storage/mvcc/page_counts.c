@@ -1,4 +1,4 @@
-/* Keeps the counts of recent pages in a ring. */
+/* Keeps the counts of the lists' latest pages in an array. */
 #include "page_counts.h"
 
 #include <stdlib.h>
@@ -8,7 +8,7 @@ struct page_count {
     struct paged_list list;
     int64_t remaining;
     size_t last_len;
-    uint8_t keys[]; /* the last key, a zero byte, and the list's end */
+    uint8_t keys[]; /* the last key, and the list's end */
 };
 
 void page_counts_init(struct page_counts *counts)
@@ -18,59 +18,89 @@ void page_counts_init(struct page_counts *counts)
 
 void page_counts_close(struct page_counts *counts)
 {
-    for (size_t i = 0; i < PAGE_COUNTS_MAX; i++)
-        free(counts->ring[i]);
+    for (size_t i = 0; i < counts->n; i++)
+        free(counts->pages[i]);
     pthread_mutex_destroy(&counts->lock);
 }
 
+static struct bytes page_last_key(const struct page_count *page)
+{
+    return bytes_of(page->keys, page->last_len);
+}
+
+static bool precedes_page(const struct page_count *page,
+                          const struct paged_list *list, struct bytes start)
+{
+    return page->list.rev == list->rev && page->list.swaps == list->swaps &&
+           bytes_cmp(page->list.end, list->end) == 0 &&
+           bytes_cmp(page_last_key(page), start) <= 0;
+}
+
+/* Returns counts->n if no page precedes `start`. Needs the lock. */
+static size_t nearest_page(const struct page_counts *counts,
+                           const struct paged_list *list, struct bytes start)
+{
+    size_t nearest = counts->n;
+
+    for (size_t i = 0; i < counts->n; i++)
+        if (precedes_page(counts->pages[i], list, start) &&
+            (nearest == counts->n ||
+             bytes_cmp(page_last_key(counts->pages[i]),
+                       page_last_key(counts->pages[nearest])) > 0))
+            nearest = i;
+    return nearest;
+}
+
+static void forget_page(struct page_counts *counts, size_t at)
+{
+    free(counts->pages[at]);
+    counts->n--;
+    memmove(&counts->pages[at], &counts->pages[at + 1],
+            (counts->n - at) * sizeof(struct page_count *));
+}
+
 void page_counts_add(struct page_counts *counts, const struct paged_list *list,
-                     struct bytes last, int64_t remaining)
+                     struct bytes start, struct bytes last, int64_t remaining)
 {
     struct page_count *page;
-    size_t slot;
+    size_t previous;
 
     if (last.len == 0 || last.len + list->end.len > PAGE_KEY_BYTES_MAX)
         return;
-    page = mem_zalloc(sizeof(*page) + last.len + 1 + list->end.len);
+    page = mem_zalloc(sizeof(*page) + last.len + list->end.len);
     page->list = *list;
-    page->list.end.data = page->keys + last.len + 1;
+    page->list.end.data = page->keys + last.len;
     page->remaining = remaining;
     page->last_len = last.len;
     memcpy(page->keys, last.data, last.len);
     if (list->end.len > 0)
-        memcpy(page->keys + last.len + 1, list->end.data, list->end.len);
+        memcpy(page->keys + last.len, list->end.data, list->end.len);
 
     pthread_mutex_lock(&counts->lock);
-    slot = counts->added++ % PAGE_COUNTS_MAX;
-    free(counts->ring[slot]);
-    counts->ring[slot] = page;
+    previous = nearest_page(counts, list, start);
+    if (previous < counts->n)
+        forget_page(counts, previous);
+    else if (counts->n == PAGE_COUNTS_MAX)
+        forget_page(counts, 0);
+    counts->pages[counts->n++] = page;
     pthread_mutex_unlock(&counts->lock);
 }
 
-static bool continues_page(const struct page_count *page,
-                           const struct paged_list *list, struct bytes start)
+int64_t page_counts_find(struct page_counts *counts,
+                         const struct paged_list *list, struct bytes start,
+                         struct buf *from)
 {
-    return page->list.rev == list->rev && page->list.swaps == list->swaps &&
-           (start.len == page->last_len || start.len == page->last_len + 1) &&
-           memcmp(start.data, page->keys, start.len) == 0 &&
-           bytes_cmp(page->list.end, list->end) == 0;
-}
-
-bool page_counts_find(struct page_counts *counts, const struct paged_list *list,
-                      struct bytes start, int64_t *count)
-{
-    bool found = false;
+    int64_t count = 0;
+    size_t nearest;
 
     pthread_mutex_lock(&counts->lock);
-    for (size_t age = 1;
-         age <= counts->added && age <= PAGE_COUNTS_MAX && !found; age++) {
-        const struct page_count *page =
-            counts->ring[(counts->added - age) % PAGE_COUNTS_MAX];
+    nearest = nearest_page(counts, list, start);
+    if (nearest < counts->n) {
+        const struct page_count *page = counts->pages[nearest];
 
-        found = continues_page(page, list, start);
-        if (found)
-            *count = page->remaining + (start.len == page->last_len);
+        buf_append(from, page->keys, page->last_len);
+        count = 1 + page->remaining;
     }
     pthread_mutex_unlock(&counts->lock);
-    return found;
+    return count;
 }

@@ -249,7 +249,10 @@ struct walk {
     /* For page_counts.h. `list.rev` is 0 unless the count needs them. */
     struct paged_list list;
     struct buf last_key; /* the one that has reached the limit */
-    bool counted;        /* `count` is known without a scan */
+    /* Unless it is empty, `count` also includes the keys from this one up to the
+     * range. */
+    struct buf counted_from;
+    bool counted; /* `count` is known without a scan */
     bool resumed;
     bool done;
     size_t n_hits;
@@ -321,19 +324,20 @@ static bool count_at_once(struct walk *walk)
     return true;
 }
 
-/* Takes the count from the list's previous page. Only a complete count of a
+/* Takes the count from an earlier page of the list. Only a complete count of a
  * committed revision can be shared. Needs the lock. */
 static bool count_from_last_page(struct walk *walk)
 {
     struct mvcc *mvcc = walk->reader->mvcc;
 
     if (walk->enough != INT64_MAX || walk->changes != 0 ||
-        walk->rev > mvcc_revision(mvcc))
+        walk->rev > mvcc_revision(mvcc) || !is_within(walk, walk->key))
         return false;
     walk->list =
         (struct paged_list){walk->rev, atomic_load(&mvcc->swaps), walk->end};
-    return page_counts_find(&mvcc->page_counts, &walk->list, walk->key,
-                            &walk->count);
+    walk->count = page_counts_find(&mvcc->page_counts, &walk->list, walk->key,
+                                   &walk->counted_from);
+    return walk->count > 0;
 }
 
 /* Returns true if nothing has changed since the walk's revision. Keys that the
@@ -462,6 +466,36 @@ static int walk_chunk(struct walk *walk, struct visitor visitor)
     return err;
 }
 
+static int walk_to_end(struct walk *walk, struct visitor visitor)
+{
+    int err = 0;
+
+    while (err == 0 && !walk->done) {
+        err = walk_chunk(walk, visitor);
+        fiber_spend(walk->n_seen + walk->n_read);
+    }
+    return err;
+}
+
+/* Subtracts the keys before `start` from a count that an earlier page has
+ * provided. */
+static int discount_passed_keys(struct walk *walk, struct bytes start)
+{
+    struct walk passed = {
+        .reader = walk->reader,
+        .key = bytes_of(walk->counted_from.data, walk->counted_from.len),
+        .end = start,
+        .rev = walk->rev,
+        .pinned = walk->pinned,
+        /* This is never reached, but keeps the walk from using page counts. */
+        .enough = INT64_MAX - 1,
+        .want = MVCC_COUNT};
+    int err = walk_to_end(&passed, (struct visitor){0});
+
+    walk->count -= passed.count;
+    return err;
+}
+
 int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
              int64_t rev, struct visitor visitor, int64_t *count)
 {
@@ -474,7 +508,7 @@ int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
                         .enough = range->enough > 0 ? range->enough : INT64_MAX,
                         .whole = whole_bytes(range),
                         .want = range->want};
-    int err = 0;
+    int err;
 
     *count = 0;
     if (!range_bounds(range->end, &walk.end))
@@ -483,15 +517,15 @@ int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
         walk.left = 0;
     if (reader->hits == NULL)
         reader->hits = mem_alloc(CHUNK_HITS * sizeof(*reader->hits));
-    while (err == 0 && !walk.done) {
-        err = walk_chunk(&walk, visitor);
-        fiber_spend(walk.n_seen + walk.n_read);
-    }
+    err = walk_to_end(&walk, visitor);
+    if (err == 0 && walk.counted_from.len > 0)
+        err = discount_passed_keys(&walk, range->key);
     if (err == 0 && walk.last_key.len > 0)
-        page_counts_add(&reader->mvcc->page_counts, &walk.list,
+        page_counts_add(&reader->mvcc->page_counts, &walk.list, range->key,
                         bytes_of(walk.last_key.data, walk.last_key.len),
                         walk.count - range->limit);
     buf_close(&walk.last_key);
+    buf_close(&walk.counted_from);
     *count = walk.count;
     return err;
 }
