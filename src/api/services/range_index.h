@@ -31,6 +31,12 @@ void range_index_remove(struct range_index *index, struct range_link *link);
 void range_index_match(const struct range_index *index, struct bytes key,
                        void (*visit)(void *arg, struct range_link *link),
                        void *arg);
+/* As range_index_match, unless more than `max` links match. It then visits none and
+ * returns false, in a time that `max` bounds. */
+bool range_index_match_few(const struct range_index *index, struct bytes key,
+                           size_t max,
+                           void (*visit)(void *arg, struct range_link *link),
+                           void *arg);
 
 /* Whether the range of a link that is in the index holds the key. */
 bool range_link_holds(const struct range_link *link, struct bytes key);

@@ -82,6 +82,26 @@ static void toggle(struct range_index *index, struct prng *prng,
     item->there = true;
 }
 
+static void count_link(void *arg, struct range_link *link)
+{
+    (void)link;
+    (*(size_t *)arg)++;
+}
+
+static void expect_limit(const struct range_index *index, const char *key,
+                         size_t matches)
+{
+    size_t found = 0;
+
+    if (matches > 0)
+        assert_false(range_index_match_few(index, text(key), matches - 1,
+                                           count_link, &found));
+    assert_int_equal(found, 0);
+    assert_true(
+        range_index_match_few(index, text(key), matches, count_link, &found));
+    assert_int_equal(found, matches);
+}
+
 static void the_index_finds_what_a_list_finds(void **state)
 {
     struct item *items = calloc(LINKS, sizeof(*items));
@@ -107,6 +127,7 @@ static void the_index_finds_what_a_list_finds(void **state)
                                  should);
         }
         assert_int_equal(found, expected);
+        expect_limit(index, key, expected);
     }
     for (size_t i = 0; i < LINKS; i++)
         if (items[i].there)

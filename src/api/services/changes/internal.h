@@ -22,6 +22,7 @@ struct range_group {
             uint64_t priority;
         };
     };
+    uint32_t n_links;
     uint32_t key_len;
     uint32_t end_len;
     bool to_end;     /* key and all above */
@@ -59,9 +60,10 @@ struct range_group *treap_insert(struct range_group *root,
                                  struct range_group *group);
 struct range_group *treap_remove(struct range_group *root,
                                  const struct range_group *group);
-/* Calls `visit` for each range that contains the key. */
-void treap_stab(const struct range_group *root, struct bytes key,
-                void (*visit)(void *arg, const struct range_group *group),
+/* Calls `visit` for each range that contains the key. Stops and returns false as soon as
+ * `visit` does. */
+bool treap_stab(const struct range_group *root, struct bytes key,
+                bool (*visit)(void *arg, const struct range_group *group),
                 void *arg);
 
 #endif

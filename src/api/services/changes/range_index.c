@@ -120,6 +120,7 @@ void range_index_add(struct range_index *index, struct bytes key,
         end.len == 0 ? key_group(index, key) : range_group(index, key, end);
 
     link->group = g;
+    g->n_links++;
     list_add_first(&g->links, &link->in_group);
 }
 
@@ -135,7 +136,7 @@ void range_index_remove(struct range_index *index, struct range_link *link)
 
     list_remove(&link->in_group);
     link->group = NULL;
-    if (!list_is_empty(&g->links))
+    if (--g->n_links > 0)
         return;
     if (is_range_group(g))
         index->root = treap_remove(index->root, g);
@@ -155,13 +156,17 @@ struct stabbed {
     struct range_group **groups;
     size_t n;
     size_t cap;
+    size_t links_left; /* that may still match */
     struct range_group *few[STABBED_MAX];
 };
 
-static void gather(void *arg, const struct range_group *group)
+static bool gather(void *arg, const struct range_group *group)
 {
     struct stabbed *s = arg;
 
+    if (group->n_links > s->links_left)
+        return false;
+    s->links_left -= group->n_links;
     if (s->n == s->cap) {
         struct range_group **more =
             mem_alloc(s->cap * 2 * sizeof(struct range_group *));
@@ -172,6 +177,7 @@ static void gather(void *arg, const struct range_group *group)
         s->cap *= 2;
     }
     s->groups[s->n++] = (struct range_group *)(uintptr_t)group;
+    return true;
 }
 
 /* Avoids LIST_FOR_EACH, which would read the group's list head after the last
@@ -193,22 +199,30 @@ static void visit_links(struct range_group *g,
     } while (more);
 }
 
+bool range_index_match_few(const struct range_index *index, struct bytes key,
+                           size_t max,
+                           void (*visit)(void *arg, struct range_link *link),
+                           void *arg)
+{
+    struct stabbed s = {.cap = STABBED_MAX, .links_left = max};
+    struct range_group *g = find_single(index, key, map_hash(index->seed, key));
+    bool are_few;
+
+    s.groups = s.few;
+    are_few = (g == NULL || gather(&s, g)) &&
+              (index->root == NULL || treap_stab(index->root, key, gather, &s));
+    for (size_t i = 0; are_few && i < s.n; i++)
+        visit_links(s.groups[i], visit, arg);
+    if (s.groups != s.few)
+        free(s.groups);
+    return are_few;
+}
+
 void range_index_match(const struct range_index *index, struct bytes key,
                        void (*visit)(void *arg, struct range_link *link),
                        void *arg)
 {
-    struct stabbed s = {.cap = STABBED_MAX};
-    struct range_group *g = find_single(index, key, map_hash(index->seed, key));
-
-    s.groups = s.few;
-    if (index->root != NULL)
-        treap_stab(index->root, key, gather, &s);
-    if (g != NULL)
-        visit_links(g, visit, arg);
-    for (size_t i = 0; i < s.n; i++)
-        visit_links(s.groups[i], visit, arg);
-    if (s.groups != s.few)
-        free(s.groups);
+    (void)range_index_match_few(index, key, SIZE_MAX, visit, arg);
 }
 
 bool range_link_overlaps(const struct range_link *link, struct bytes first,

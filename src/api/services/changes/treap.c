@@ -122,16 +122,18 @@ struct range_group *treap_remove(struct range_group *root,
     return root;
 }
 
-void treap_stab(const struct range_group *root, struct bytes key,
-                void (*visit)(void *arg, const struct range_group *group),
+bool treap_stab(const struct range_group *root, struct bytes key,
+                bool (*visit)(void *arg, const struct range_group *group),
                 void *arg)
 {
     while (root != NULL && group_ends_after(root->farthest, key)) {
-        treap_stab(root->left, key, visit, arg);
+        if (!treap_stab(root->left, key, visit, arg))
+            return false;
         if (bytes_cmp(group_key(root), key) > 0)
-            return; /* the right subtree starts after the key too */
-        if (group_ends_after(root, key))
-            visit(arg, root);
+            break; /* the right subtree starts after the key too */
+        if (group_ends_after(root, key) && !visit(arg, root))
+            return false;
         root = root->right;
     }
+    return true;
 }
