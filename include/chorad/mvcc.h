@@ -348,6 +348,24 @@ typedef int (*mvcc_usage_cb)(void *arg, struct bytes key,
                              struct mvcc_usage usage);
 int mvcc_visit_usage(struct mvcc_reader *reader, const struct mvcc_range *range,
                      mvcc_usage_cb visit, void *arg);
+/* Searches the index for the changes of one range with from <= main <= to. It reads no
+ * record, and its cost does not depend on the changes of other ranges. */
+struct mvcc_search {
+    struct bytes key; /* as in struct mvcc_range */
+    struct bytes end;
+    /* May be raised at any time. The search itself keeps it above the pruned revision. */
+    int64_t from;
+    int64_t to;        /* at most the current revision */
+    struct buf resume; /* the next key; empty at the start and at the end */
+};
+typedef void (*mvcc_found_cb)(void *arg, struct mvcc_rev rev);
+
+/* Continues the search, and returns whether it is complete. Each key and each change
+ * takes one from *budget, which must be positive; no further key is begun once it is
+ * spent. `found` runs under the index lock, and gets each key's changes newest first. The
+ * caller closes `resume`. */
+bool mvcc_search_changes(struct mvcc_reader *reader, struct mvcc_search *search,
+                         int64_t *budget, mvcc_found_cb found, void *arg);
 
 /* ---- writing: the loop thread only ------------------------------------ */
 

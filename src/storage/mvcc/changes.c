@@ -1,5 +1,6 @@
 /* Reads past changes in revision order, mainly for watchers. They come from the
- * store, and then from the tail: the records that are not flushed yet. */
+ * store, and then from the tail: the records that are not flushed yet. Also
+ * finds the changes of one range in the index. */
 #include "internal.h"
 
 #include "record.h"
@@ -7,6 +8,8 @@
 
 /* The most tail entries that are copied while the lock is held. */
 #define CHUNK_ENTRIES 256
+/* The most keys that are searched while the lock is held. */
+#define SEARCH_CHUNK_KEYS 2048
 
 struct changes {
     struct mvcc_reader *reader;
@@ -187,4 +190,78 @@ int mvcc_changes(struct mvcc_reader *reader, const struct mvcc_past *past,
         err = pass_some(&c, &at);
     *next = c.next;
     return err;
+}
+
+/* ---- searching the index ---- */
+
+struct searcher {
+    struct mvcc_search *search;
+    int64_t budget;
+    mvcc_found_cb found;
+    void *arg;
+};
+
+static void search_item(struct searcher *s, const struct item *item)
+{
+    s->budget--;
+    if (item->main < s->search->from)
+        return;
+    for (uint32_t i = item_count(item, s->search->to); i > 0; i--) {
+        struct item_rev rev;
+
+        item_get(item, i - 1, &rev);
+        if (rev.main < s->search->from)
+            return;
+        s->budget--;
+        s->found(s->arg, (struct mvcc_rev){rev.main, rev.sub});
+    }
+}
+
+/* Searches the next keys, and empties `resume` after the last. Needs the lock. */
+static void search_chunk(struct searcher *s, const struct index *index)
+{
+    struct mvcc_search *search = s->search;
+    struct buf *resume = &search->resume;
+    struct bytes start =
+        resume->len > 0 ? bytes_of(resume->data, resume->len) : search->key;
+    struct index_cursor cursor;
+    const struct item *item;
+    struct bytes end;
+
+    if (!range_bounds(search->end, &end)) {
+        item = index_find(index, start, &cursor.room);
+        if (item != NULL)
+            search_item(s, item);
+        return;
+    }
+    index_seek(index, start, false, end, &cursor);
+    resume->len = 0;
+    for (size_t n = 0; (item = index_next(&cursor)) != NULL; n++) {
+        if (n == SEARCH_CHUNK_KEYS || s->budget <= 0) {
+            index_key(&cursor, resume);
+            return;
+        }
+        search_item(s, item);
+    }
+}
+
+bool mvcc_search_changes(struct mvcc_reader *reader, struct mvcc_search *search,
+                         int64_t *budget, mvcc_found_cb found, void *arg)
+{
+    struct searcher s = {search, *budget, found, arg};
+    struct mvcc *mvcc = reader->mvcc;
+
+    do {
+        int64_t pruned;
+
+        pthread_rwlock_rdlock(&mvcc->lock);
+        /* A compaction also removes some changes of its own revision. */
+        pruned = oldest_readable(mvcc, true);
+        if (search->from <= pruned)
+            search->from = pruned + 1;
+        search_chunk(&s, &mvcc->index);
+        pthread_rwlock_unlock(&mvcc->lock);
+    } while (search->resume.len > 0 && s.budget > 0);
+    *budget = s.budget;
+    return search->resume.len == 0;
 }
