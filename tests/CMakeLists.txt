@@ -49,6 +49,8 @@ endforeach()
 
 target_link_options(test_apply_faults PRIVATE LINKER:--wrap=store_get)
 target_link_options(test_service_watch_damage PRIVATE LINKER:--wrap=mvcc_changes)
+target_link_options(test_service_watch_resume PRIVATE
+  LINKER:--wrap=mvcc_changes,--wrap=mvcc_search_changes)
 target_link_options(test_service_lock_pending PRIVATE
   LINKER:--wrap=mvcc_reader_close,--wrap=service_limits)
 target_link_options(test_standing_new_peers PRIVATE LINKER:--wrap=peers_active_since)
@@ -71,7 +73,7 @@ endforeach()
 foreach(stem test_rpc_transport test_rpc_admit test_rpc_source test_service_passwords
     test_service_kv test_service_watch test_service_lease test_service_lock
     test_service_auth test_service_admin test_service_watch_damage
-    test_service_lock_pending)
+    test_service_watch_resume test_service_lock_pending)
   target_link_libraries(${stem} PRIVATE grpc_core)
 endforeach()
 

@@ -2,6 +2,7 @@
  * revision or whose stream was slow. One scan serves many watchers, and the
  * shard's other calls run in between. */
 #include "large.h"
+#include "selective.h"
 
 /* Lagging watchers are listed by stream, so that a scan can skip all watchers
  * of a stream that is over its send budget (watch_over_budget) in one step. */
@@ -32,8 +33,6 @@ void watch_leave_behind(struct watcher *watcher)
     stream->in_gap = false;
     watch_pin_advance(stream);
     list_remove(&stream->behind_link);
-    if (list_is_empty(&stream->shard->behind))
-        stream->shard->crowded = false;
 }
 
 void watch_mark_dead(struct watcher *watcher)
@@ -79,8 +78,6 @@ struct scan {
     struct feed_builder builder;
     const struct mvcc_change *change;
     struct watch_group group;
-    /* watchers outside this scan that match the current change */
-    size_t others;
     int64_t large_rev; /* the scan has run into this large revision; 0: none */
 };
 
@@ -92,43 +89,47 @@ static void match_behind(void *arg, struct range_link *link)
     if (watcher->in_round)
         watch_deliver(&scan->shard->round, watcher, scan->change->tombstone,
                       scan->change->rev.main);
-    else
-        scan->others++;
 }
 
-/* Finds the scan's watchers of the key, normally with the range index. Once a
- * key has matched more than WATCH_CROWD watchers outside a scan, the shard is
- * `crowded`, and later keys are compared with each watcher of the scan. */
+/* Finds the scan's watchers of the key, normally with the range index. That also
+ * visits the watchers outside the scan. If those are many, it is faster to
+ * compare the key with each watcher of the scan. */
 static void match_change(struct scan *scan, struct bytes key)
 {
-    struct watch_shard *shard = scan->shard;
-
-    if (!shard->crowded) {
-        scan->others = 0;
-        range_index_match(shard->index, key, match_behind, scan);
-        shard->crowded = scan->others > WATCH_CROWD;
+    if (range_index_match_few(scan->shard->index, key, 2 * scan->group.n,
+                              match_behind, scan))
         return;
-    }
     for (size_t i = 0; i < scan->group.n; i++)
         if (range_link_holds(&scan->group.members[i]->link, key))
             match_behind(scan, &scan->group.members[i]->link);
 }
 
-static int visit_change(void *arg, const struct mvcc_change *change)
+static void deliver_change(void *arg, const struct mvcc_change *change,
+                           struct watcher *only)
 {
     struct scan *scan = arg;
     struct watch_round *round = &scan->shard->round;
     size_t before = round->n;
 
+    scan->change = change;
+    round->event = (uint32_t)scan->builder.n;
+    if (only != NULL)
+        match_behind(scan, &only->link);
+    else
+        match_change(scan, change->key);
+    if (round->n > before)
+        feed_builder_add(&scan->builder, change->rev.main, change);
+}
+
+static int visit_change(void *arg, const struct mvcc_change *change)
+{
+    struct scan *scan = arg;
+
     if (change->rev.sub >= service_limits()->large_changes) {
         scan->large_rev = change->rev.main;
         return MVCC_ENOUGH;
     }
-    scan->change = change;
-    round->event = (uint32_t)scan->builder.n;
-    match_change(scan, change->key);
-    if (round->n > before)
-        feed_builder_add(&scan->builder, change->rev.main, change);
+    deliver_change(scan, change, NULL);
     return 0;
 }
 
@@ -231,13 +232,17 @@ static bool run_scan(struct watch_shard *shard)
     int64_t current = mvcc_revision(node_mvcc(shard->node));
     int64_t from;
     int64_t next;
-    int err;
+    int err = 0;
 
     watch_choose_group(shard, &scan.group);
-    from = scan.group.from;
-    if (from == 0)
+    if (scan.group.from == 0)
         return false;
-    err = scan_changes(&scan, from, &next);
+    if (!watch_scan_selectively(shard, &scan.group, deliver_change, &scan,
+                                &next)) {
+        discard_deliveries(&scan);
+        err = scan_changes(&scan, scan.group.from, &next);
+    }
+    from = scan.group.from;
     if (err == 0)
         finish_catch_up(&scan, from, current, next);
     else

@@ -2,7 +2,7 @@
  *
  * A round first matches each event by key, and builds a list of deliveries for
  * each watcher. Then each watcher is sent its responses, or falls behind. */
-#include "internal.h"
+#include "selective.h"
 
 #include "chorad/base/clock.h"
 
@@ -121,6 +121,9 @@ void watch_gap(struct changes_follower *follower, int64_t from,
         container_of(follower, struct watch_shard, follower);
     int64_t seen = shard->changes->seen;
 
+    /* A snapshot may have replaced the store that the lists describe. */
+    if (span == NULL)
+        change_lists_clear(shard);
     LIST_FOR_EACH (link, &shard->streams) {
         struct watch_stream *s = container_of(link, struct watch_stream, link);
 

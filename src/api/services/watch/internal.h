@@ -30,9 +30,6 @@
 #define WATCH_BACKLOG_BYTES ((size_t)4 << 20)
 /* Watchers that catch up in one scan of the store. */
 #define WATCH_CATCH_UP_MAX 512
-/* If a change matches more watchers outside a scan than this, changes are compared
- * with each watcher of the scan instead of using the index. */
-#define WATCH_CROWD ((size_t)8 * WATCH_CATCH_UP_MAX)
 
 /* Buckets of an ended stream's watchers that are freed at a time. */
 #define WATCH_END_MAX 1024
@@ -121,6 +118,13 @@ struct watch_metrics {
     struct metric *events;
 };
 
+/* The changes of the ranges that watchers have lagged on (change_list.c). */
+struct change_lists {
+    struct map by_range;
+    struct list by_use; /* most recent first */
+    size_t bytes;
+};
+
 struct watch_shard {
     struct watch_shard *next; /* of the services' list */
     struct node *node;
@@ -133,19 +137,19 @@ struct watch_shard {
     struct list streams;
     struct list
         behind; /* streams with lagging watchers; the last has the turn */
+    struct change_lists lists;
     struct watch_round round;
     struct watch_large *large; /* see large.h; NULL: none is being delivered */
     struct loop_task catch_up;
     bool catching_up;
     /* The last scan was for the watchers within service_limits.near_revs. */
     bool was_near;
-    bool crowded; /* see WATCH_CROWD; until no watcher lags */
     struct loop_task tick;
     atomic_bool ticking;
     atomic_uint progress_watchers;
     uint64_t progress_interval_ns;
     size_t max_message;
-    uint64_t seed; /* of the streams' tables */
+    uint64_t seed; /* of its hash tables */
     struct prng prng;
 };
 

@@ -16,6 +16,9 @@
  * stream's next scan must include the longest-waiting one. */
 #include "internal.h"
 
+/* Watchers that are considered for one scan. */
+#define VISITS_MAX ((size_t)8 * WATCH_CATCH_UP_MAX)
+
 struct choice {
     struct watch_group *group;
     int64_t first; /* the range of next revisions that qualify */
@@ -46,7 +49,7 @@ static void choose_leader(struct choice *choice, const struct watcher *leader)
     choice->first = stream->turn_from < leader->next_rev ? stream->turn_from
                                                          : leader->next_rev;
     choice->last = leader->next_rev + service_limits()->catch_up_revs - 1;
-    choice->visits = WATCH_CROWD;
+    choice->visits = VISITS_MAX;
 }
 
 /* Returns false if the watcher has to wait for another scan. */
@@ -114,7 +117,7 @@ void watch_choose_group(struct watch_shard *shard, struct watch_group *group)
         .group = group,
         .first = shard->changes->seen - service_limits()->near_revs + 1,
         .last = INT64_MAX,
-        .visits = WATCH_CROWD,
+        .visits = VISITS_MAX,
         .pruned = mvcc_pruned(node_mvcc(shard->node)),
     };
 

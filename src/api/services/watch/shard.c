@@ -1,6 +1,7 @@
 /* Manages a shard's Watch state, which is created with its first stream and
  * lives until all shard threads have exited. */
 #include "large.h"
+#include "selective.h"
 
 #include "chorad/base/clock.h"
 
@@ -38,6 +39,7 @@ static struct watch_shard *new_shard(const struct rpc_call *call)
     shard->index = range_index_new(prng_next(&shard->prng));
     list_init(&shard->streams);
     list_init(&shard->behind);
+    list_init(&shard->lists.by_use);
     shard->follower.batch = watch_batch;
     shard->follower.gap = watch_gap;
     open_metrics(&shard->metrics);
@@ -47,6 +49,7 @@ static struct watch_shard *new_shard(const struct rpc_call *call)
 static void free_shard(struct watch_shard *shard)
 {
     watch_large_drop(shard);
+    change_lists_clear(shard);
     if (shard->reader != NULL)
         mvcc_reader_close(shard->reader);
     range_index_free(shard->index);

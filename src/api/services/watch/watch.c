@@ -4,6 +4,7 @@
  * A stream may have any number of watchers. The shard's range index finds them
  * by key, and the stream's own table finds them by id. */
 #include "large.h"
+#include "selective.h"
 #include "services/access.h"
 
 #include "chorad/base/clock.h"
@@ -327,8 +328,10 @@ static void free_stream(struct watch_stream *stream)
     struct watch_shard *shard = stream->shard;
 
     list_remove(&stream->link);
-    if (list_is_empty(&shard->streams))
+    if (list_is_empty(&shard->streams)) {
         changes_unfollow(shard->changes, &shard->follower);
+        change_lists_clear(shard);
+    }
     metric_add(shard->metrics.streams, -1);
     rpc_release(stream->call);
     watch_pin_close(stream->pin);
