@@ -92,15 +92,23 @@ func withFigures(w work, limit time.Duration, measure func(context.Context, colu
 }
 
 func figureTable(b *bench, w work) string {
+	programs := []string{"chorad", "etcd"}
+	if w.choradOnly {
+		programs = programs[:1]
+	}
 	var t strings.Builder
-	fmt.Fprintf(&t, "| %s | chorad | etcd | target | met |\n|---|---|---|---|---|\n", cmp.Or(w.heading, "measurement"))
+	fmt.Fprintf(&t, "| %s | %s | target | met |\n|%s\n", cmp.Or(w.heading, "measurement"),
+		strings.Join(programs, " | "), strings.Repeat("---|", len(programs)+3))
 	for _, f := range w.figures {
 		met := ""
 		if f.target != "" {
 			met = cmp.Or(b.cells[f.name+" met chorad"], "not measured")
 		}
-		fmt.Fprintf(&t, "| %s | %s | %s | %s | %s |\n", f.title, cmp.Or(b.cells[f.name+" chorad"], "-"),
-			cmp.Or(b.cells[f.name+" etcd"], "-"), f.target, met)
+		fmt.Fprintf(&t, "| %s ", f.title)
+		for _, program := range programs {
+			fmt.Fprintf(&t, "| %s ", cmp.Or(b.cells[f.name+" "+program], "-"))
+		}
+		fmt.Fprintf(&t, "| %s | %s |\n", f.target, met)
 	}
 	return t.String()
 }

@@ -215,7 +215,7 @@ func (b *bench) keep(all results, w work, program string, rep int,
 }
 
 func (b *bench) repetitions() int {
-	if slices.ContainsFunc(b.works, func(w work) bool { return !w.once || w.name == "compaction" }) {
+	if slices.ContainsFunc(b.works, func(w work) bool { return !w.once || w.name == "compaction" || w.name == "growth" }) {
 		return b.reps
 	}
 	return 1

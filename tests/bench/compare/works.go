@@ -56,7 +56,7 @@ type work struct {
 	once       bool
 	asked      bool // not without being named
 	rows       []row
-	choradOnly bool // etcd has no such feature
+	choradOnly bool // etcd has no such feature, or would take too long
 	// Of the cluster, where it isn't one.
 	members int
 	tls     bool     // for clients and peers, with client certificates
@@ -193,6 +193,7 @@ func works(b *bench) []work {
 		overloadWorks(b.overload), backupWorks(b.backup), mixedTLSWorks(),
 		degradedWorks(), cloudWorks(), waitingWorks(), []work{
 			compactionWork(b.overload),
+			growthWork(b.overload),
 			hugeWork(b.overload),
 			kubeWritesWork(b.overload),
 			registryWork(b.overload),
