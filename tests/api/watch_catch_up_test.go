@@ -11,17 +11,19 @@ import (
 )
 
 // A watcher is created for each scan that could have run, so a schedule that always returns
-// to the oldest revision never reaches the event.
+// to the oldest revision never reaches the events. They are too many for a selective scan.
 func TestWatchCatchesUpBesideArrivals(t *testing.T) {
 	t.Parallel()
-	s := startLarge(t, harness.Options{})
+	s := startLarge(t, harness.Options{Args: []string{"--unsafe-no-fsync"}})
 	if !s.IsChorad() {
 		t.Skip("etcd scans for all watchers at once")
 	}
 	for range 300 {
 		s.txn(t, largePut("busy", strings.Repeat("v", 150000), 0))
 	}
-	s.txn(t, largePut("quiet", "changed", 0))
+	for range 2100 {
+		s.txn(t, largePut("quiet", "changed", 0))
+	}
 	stream := s.watch(t)
 	create := func() {
 		requireOK(t, 0, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{

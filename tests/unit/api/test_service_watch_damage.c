@@ -50,7 +50,8 @@ static void watch_from(struct member *m, struct client_call *c, int64_t rev)
     assert_true(next_response(m, c)->created);
 }
 
-/* A watch from `rev` fails after one read, and a later one gets its events. */
+/* A watch from `rev` fails after at most a selective and a full scan, and a later one
+ * gets its events. */
 static void expect_failure_at(struct member *m, int64_t rev, int64_t sub)
 {
     int64_t later = put_key(m, "k", "later", 0);
@@ -68,7 +69,7 @@ static void expect_failure_at(struct member *m, int64_t rev, int64_t sub)
     grpc_call_cancel(c.call, NULL);
     stream_status(&c, GRPC_CANCELLED, NULL);
     end(&c);
-    assert_int_equal(failed_reads, 1);
+    assert_in_range(failed_reads, 1, 2);
     damaged_rev = 0;
 }
 

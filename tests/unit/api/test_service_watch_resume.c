@@ -295,6 +295,24 @@ static void watchers_of_their_own_keys_read_only_their_events(void **state)
     }
 }
 
+/* The watchers lag by few revisions, but those have many changes. */
+static void watchers_read_only_their_part_of_a_transaction(void **state)
+{
+    static const int sizes[] = {128, WATCHERS};
+
+    for (size_t k = 0; k < sizeof(sizes) / sizeof(sizes[0]); k++) {
+        size_t first;
+
+        for (int i = 0; i < WATCHERS; i++)
+            note_change(i % sizes[k] == 0, "txn", i);
+        first = write_history(*state);
+        for (size_t i = 0; i < WATCHERS; i++)
+            set_watcher(i, "txn", (int)i, first);
+        resume_crowd(WATCHERS, 4, WATCHERS);
+        assert_in_range(records_read, WATCHERS, 3 * WATCHERS);
+    }
+}
+
 static void a_large_prefix_is_searched_in_steps_for_all_watchers(void **state)
 {
     enum { KEYS = 30000, LAG = 2 * WATCHERS };
@@ -365,6 +383,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(watchers_of_their_own_keys_read_only_their_events),
+        cmocka_unit_test(watchers_read_only_their_part_of_a_transaction),
         cmocka_unit_test(a_large_prefix_is_searched_in_steps_for_all_watchers),
         cmocka_unit_test(overlapping_watchers_get_each_event_once),
         cmocka_unit_test(the_lists_of_changes_take_bounded_memory),

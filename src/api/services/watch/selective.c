@@ -6,7 +6,7 @@
 #include <string.h>
 
 /* Searching this many keys of the index takes about as long as a full scan
- * takes for one revision. */
+ * takes for one revision or one watcher. */
 #define KEYS_PER_REVISION 8
 
 /* The changes that a scan reads: all that its watchers watch up to `to`. */
@@ -68,12 +68,23 @@ static void select_changes(struct selection *selection, struct watcher *watcher,
     }
 }
 
+/* Returns how many keys a scan may search. A search that stays incomplete then
+ * costs about as much as the full scan that follows it. */
+static int64_t search_budget(const struct watch_group *group)
+{
+    int64_t seen = group->members[0]->stream->shard->changes->seen;
+    int64_t work = seen - group->from + 1 + (int64_t)group->n;
+    int64_t max = service_limits()->catch_up_revs;
+
+    return KEYS_PER_REVISION * (work < max ? work : max);
+}
+
 /* The first member's list decides how far the scan may go. Returns false if the
  * scan would omit a watcher that it must serve, or would cover no revision. */
 static bool select_for_group(struct selection *selection,
                              const struct watch_group *group)
 {
-    int64_t budget = KEYS_PER_REVISION * service_limits()->catch_up_revs;
+    int64_t budget = search_budget(group);
     int64_t from = INT64_MAX;
 
     selection->to = group->members[0]->next_rev;
@@ -169,15 +180,13 @@ bool watch_scan_selectively(struct watch_shard *shard,
                             struct watch_group *group, selected_change_cb visit,
                             void *arg, int64_t *next)
 {
-    int64_t max_revs = service_limits()->catch_up_revs;
-    int64_t seen = shard->changes->seen;
-    struct selection selection = {.max = (size_t)max_revs};
+    struct selection selection = {.max =
+                                      (size_t)service_limits()->catch_up_revs};
     struct selected_read read = {.visit = visit, .arg = arg};
     bool is_done;
 
-    /* One full scan is enough for a short lag. A leader that has passed `seen`
-     * has nothing to list. */
-    if (seen - group->from < max_revs || group->members[0]->next_rev > seen)
+    /* A watcher can pass `seen` with a large revision. It has nothing to list. */
+    if (group->members[0]->next_rev > shard->changes->seen)
         return false;
     selection.revs = mem_alloc((selection.max + 1) * sizeof(*selection.revs));
     selection.watchers =
