@@ -257,7 +257,8 @@ static void resume_crowd(size_t n, size_t per_stream, size_t events)
     run_on_shard(create_crowd);
     await_gauge("etcd_debugging_mvcc_watcher_total", n);
     await_gauge("etcd_debugging_mvcc_slow_watcher_total", 0);
-    for (int i = 0; i < 120000 && crowd.events < events; i++)
+    for (int i = 0;
+         i < 120000 && crowd.events < events && crowd.wrong_events == 0; i++)
         usleep(1000);
     run_on_shard(cancel_crowd);
     await_gauge("etcd_debugging_mvcc_watch_stream_total", 0);
