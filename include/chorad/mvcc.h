@@ -348,6 +348,7 @@ typedef int (*mvcc_usage_cb)(void *arg, struct bytes key,
                              struct mvcc_usage usage);
 int mvcc_visit_usage(struct mvcc_reader *reader, const struct mvcc_range *range,
                      mvcc_usage_cb visit, void *arg);
+
 /* Searches the index for the changes of one range with from <= main <= to. It reads no
  * record, and its cost does not depend on the changes of other ranges. */
 struct mvcc_search {
