@@ -39,7 +39,6 @@ struct node_change {
 
     /* Private to the node. */
     struct node_request request;
-    struct node_transfer transfer;
     struct members *owner;
     struct forward *forward;
 };

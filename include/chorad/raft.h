@@ -499,6 +499,9 @@ void raft_forget_leader(struct raft *raft);
 /* Makes a leader a follower in the same term, e.g. because its disk stalls. Has no
  * effect in other roles. */
 void raft_step_down(struct raft *raft);
+/* Reports that a peer has refused this member as removed. With async_storage, one of an even
+ * number of voters applies its own removal only after this call. */
+void raft_report_removed(struct raft *raft);
 /* Reports that sending to the peer failed. The leader returns to probing it. */
 void raft_report_unreachable(struct raft *raft, uint64_t id);
 /* Makes the leader's next quorum check count the peer, as if it had responded. Unsafe with

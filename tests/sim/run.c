@@ -442,6 +442,8 @@ static void run_last_phase(void)
             refound_run();
         else
             disaster_run();
+    } else if (plant_needs(FOCUS_SHRINK)) {
+        shrink_run();
     } else if (!plant_has_focus() && sim_chance(300)) {
         if (sim_chance(500))
             shrink_run();

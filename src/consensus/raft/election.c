@@ -79,7 +79,8 @@ void core_hup(struct raft *r, enum campaign campaign)
         return;
     }
     /* An unapplied change might remove this member from the voters. */
-    if (rlog_commits_conf_change(&r->log, r->log.applied)) {
+    if (rlog_has_conf_change(&r->log, r->log.applied,
+                             core_storable_commit(r))) {
         WARN(r,
              "%" PRIx64 " cannot campaign at term %" PRIu64
              " since there are still pending configuration changes to apply",

@@ -123,8 +123,6 @@ void core_reduce_uncommitted(struct raft *r, uint64_t size);
 
 /* replicate.c */
 void core_bcast_append(struct raft *r);
-/* Returns the commit index that a leader's messages carry. */
-uint64_t core_announced_commit(const struct raft *r);
 void core_bcast_heartbeat(struct raft *r);
 /* Sends the member its next append, or a snapshot if the entries are compacted. Sends
  * an empty append only with `if_empty`. Returns true if it sent a message. */
@@ -155,6 +153,11 @@ void core_release_reads(struct raft *r);
 void core_respond_to_reads(struct raft *r);
 /* Adds a read at `index` to the next update. `e` holds the request's context. */
 void core_push_read(struct raft *r, uint64_t index, const struct raft_entry *e);
+
+/* own_removal.c */
+/* Returns the commit index for the hard state. It is below this member's removal while
+ * the other voters may still need this member. */
+uint64_t core_storable_commit(const struct raft *r);
 
 /* member.c */
 /* Reacts to a configuration that has just become active. */

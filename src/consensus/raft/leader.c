@@ -106,8 +106,7 @@ static void handle_append_response(struct raft *r, struct progress *pr,
     if (core_try_commit(r)) {
         core_release_reads(r);
         core_bcast_append(r);
-    } else if (!self &&
-               progress_can_bump_commit(pr, core_announced_commit(r))) {
+    } else if (!self && progress_can_bump_commit(pr, r->log.committed)) {
         core_send_append(r, pr, true);
     }
     if (!self)

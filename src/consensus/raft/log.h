@@ -49,6 +49,7 @@ struct rlog {
     /* The commit index of the last completed append. The commit index on disk may be
      * lower, but covers the same configuration changes. */
     uint64_t done_commit;
+    bool is_removal_reported; /* see raft_report_removed */
 
     /* Received and not yet on disk; the log starts after it. */
     struct raft_snapshot *snapshot;
@@ -154,8 +155,9 @@ void rlog_accept_unstable(struct rlog *log);
 /* Marks the entries up to `id` as durable. Ignored if `id` was replaced meanwhile. */
 void rlog_stable_to(struct rlog *log, struct entry_id id);
 void rlog_stable_snapshot_to(struct rlog *log, uint64_t index);
-/* Returns true if a committed entry above index `after` is a configuration change. */
-bool rlog_commits_conf_change(const struct rlog *log, uint64_t after);
+/* Returns true if an entry above index `after`, and up to `last`, is a configuration change. */
+bool rlog_has_conf_change(const struct rlog *log, uint64_t after,
+                          uint64_t last);
 
 /* ---- applying ------------------------------------------------------------ */
 

@@ -69,11 +69,10 @@ void rlog_stable_snapshot_to(struct rlog *log, uint64_t index)
     log->snapshot_in_progress = false;
 }
 
-bool rlog_commits_conf_change(const struct rlog *log, uint64_t after)
+bool rlog_has_conf_change(const struct rlog *log, uint64_t after, uint64_t last)
 {
-    uint64_t last =
-        log->conf_index < log->committed ? log->conf_index : log->committed;
-
+    if (last > log->conf_index)
+        last = log->conf_index;
     for (uint64_t i = last; i > after && i > log->base; i--)
         if (rlog_at(log, i)->type != RAFT_ENTRY_NORMAL)
             return true;
@@ -84,11 +83,14 @@ bool rlog_commits_conf_change(const struct rlog *log, uint64_t after)
  * disks of a quorum, so it need not wait for the local disk. It does wait while
  * max_unstable_size bytes, a configuration change or the commit index of such a
  * change are unsynced. A crash must not undo an applied configuration change, or
- * the member would restart with the previous voters, who may have left. */
+ * the member would restart with the previous voters, who may have left. A member
+ * whose removal a peer has reported needs no such protection. */
 static uint64_t max_appliable(const struct rlog *log, bool allow_unstable)
 {
     uint64_t last =
-        log->conf_index > log->done_commit ? log->done_commit : log->committed;
+        log->conf_index > log->done_commit && !log->is_removal_reported
+            ? log->done_commit
+            : log->committed;
 
     if (allow_unstable)
         return log->committed;

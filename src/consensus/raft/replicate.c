@@ -3,16 +3,6 @@
 
 #include "chorad/base/check.h"
 
-/* One of two voters cannot commit the other's removal again on its own. The
- * leader therefore syncs that commit before the follower learns of it and leaves. */
-uint64_t core_announced_commit(const struct raft *r)
-{
-    return r->config.async_storage && r->trk.conf.voters.count == 2 &&
-                   rlog_commits_conf_change(&r->log, r->log.done_commit)
-               ? r->log.done_commit
-               : r->log.committed;
-}
-
 static bool send_snapshot(struct raft *r, struct progress *pr)
 {
     /* A snapshot is expensive, so it is sent only to a member that has
@@ -69,7 +59,6 @@ bool core_send_append(struct raft *r, struct progress *pr, bool if_empty)
                           r->config.max_size_per_msg);
     if (span.count == 0 && !if_empty)
         return false;
-    uint64_t commit = core_announced_commit(r);
     uint64_t bytes = 0;
     for (size_t i = 0; i < span.count; i++)
         bytes += span.entries[i].len;
@@ -80,9 +69,9 @@ bool core_send_append(struct raft *r, struct progress *pr, bool if_empty)
                      .log_term = prev_term,
                      .entries = entries_copy(span.entries, span.count),
                      .entry_count = span.count,
-                     .commit = commit});
+                     .commit = r->log.committed});
     progress_sent_entries(pr, span.count, bytes);
-    pr->sent_commit = commit;
+    pr->sent_commit = r->log.committed;
     return true;
 }
 
@@ -98,14 +87,14 @@ void core_bcast_append(struct raft *r)
 void core_bcast_heartbeat(struct raft *r)
 {
     struct shared *context = core_read_context(r);
-    uint64_t announced = core_announced_commit(r);
     for (size_t i = 0; i < r->trk.count; i++) {
         struct progress *pr = &r->trk.progress[i];
         if (pr->id == r->id)
             continue;
         /* The commit index is capped at `match`, because the member's later
          * entries may be from another leader. */
-        uint64_t commit = pr->match < announced ? pr->match : announced;
+        uint64_t commit =
+            pr->match < r->log.committed ? pr->match : r->log.committed;
         core_send(r, (struct raft_message){.type = RAFT_MSG_HEARTBEAT,
                                            .to = pr->id,
                                            .commit = commit,

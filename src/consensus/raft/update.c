@@ -14,7 +14,7 @@ static bool hard_state_equal(const struct raft_hard_state *a,
 
 static struct raft_hard_state hard_state(const struct raft *r)
 {
-    return (struct raft_hard_state){r->term, r->vote, r->log.committed};
+    return (struct raft_hard_state){r->term, r->vote, core_storable_commit(r)};
 }
 
 static bool soft_state_changed(const struct raft *r)
@@ -190,7 +190,7 @@ static struct raft_append *take_append(struct raft *r)
         span.count > 0 || now.term != r->prev_hard.term ||
         now.vote != r->prev_hard.vote ||
         (r->config.async_storage &&
-         rlog_commits_conf_change(&r->log, r->prev_hard.commit));
+         rlog_has_conf_change(&r->log, r->prev_hard.commit, now.commit));
     append->has_hard_state = hard_changed;
     append->hard_state = now;
     r->prev_hard = now;
@@ -282,11 +282,8 @@ static void deliver_responses(struct raft *r, struct raft_append *append)
 void raft_append_done(struct raft *r, struct raft_append *append)
 {
     CHECK(r->config.async_storage);
-    uint64_t announced = core_announced_commit(r);
     if (r->log.done_commit < append->hard_state.commit)
         r->log.done_commit = append->hard_state.commit;
-    if (r->role == RAFT_LEADER && core_announced_commit(r) > announced)
-        core_bcast_append(r);
     deliver_responses(r, append);
     recycle(r, append);
 }

@@ -8,12 +8,6 @@
 
 void members_promote(struct members *members, struct node_change *change);
 
-/* ---- self_removal.c ---- */
-
-/* Proposes the removal, after a leadership transfer if it needs one. */
-void members_propose_removal(struct members *members,
-                             struct node_change *change);
-
 /* ---- peers.c ---- */
 
 void members_forget_peer(struct members *members, uint64_t id);

@@ -184,7 +184,7 @@ void members_change(struct members *members, struct node_change *change)
                                cluster_member_json(change->member));
         break;
     case NODE_REMOVE_MEMBER:
-        members_propose_removal(members, change);
+        members_propose_change(members, change, CLUSTER_REMOVE, NULL);
         break;
     case NODE_UPDATE_MEMBER:
         members_propose_change(members, change, CLUSTER_UPDATE,

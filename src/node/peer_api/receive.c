@@ -129,12 +129,16 @@ static bool on_asked_if_removed(void *arg, uint64_t id)
 }
 
 /* A peer reports that this member was removed. The entry with the removal may
- * never reach this member. */
+ * never reach this member, or may have waited for this report. */
 static void on_self_removed(void *arg)
 {
     const struct peer_api *api = arg;
 
     standing_note_removed(api->standing, false);
+    if (api->engine->raft == NULL)
+        return;
+    raft_report_removed(api->engine->raft);
+    engine_pump(api->engine);
 }
 
 static void on_removal_verified(void *arg)

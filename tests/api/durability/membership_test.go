@@ -24,7 +24,6 @@ type member struct {
 type pair struct {
 	*harness.Cluster
 	t            *testing.T
-	links        *harness.Links
 	asked, other member
 }
 
@@ -43,19 +42,31 @@ func connect(t *testing.T, s *harness.Server) member {
 	return member{s, client, status.Header.MemberId}
 }
 
-func startPair(t *testing.T, asksLeader bool) pair {
-	binary := harness.Chorad(t)
+func startVoters(t *testing.T, size int) (*harness.Cluster, *harness.Links) {
 	// The strict check would delay every change by five seconds.
-	c := harness.NewCluster(t, harness.Options{Args: []string{"--strict-reconfig-check=false"}}, binary, binary)
+	c := harness.NewCluster(t, harness.Options{Args: []string{"--strict-reconfig-check=false"}},
+		slices.Repeat([]string{harness.Chorad(t)}, size)...)
 	links := c.ProxyLinks()
 	harness.Must(t, c.Run())
-	p := pair{c, t, links, connect(t, c.Members[0]), connect(t, c.Members[1])}
-	status, err := p.asked.Status(patient(t), p.asked.server.Endpoint)
-	harness.Must(t, err)
-	if (status.Leader == p.asked.id) != asksLeader {
-		p.asked, p.other = p.other, p.asked
-	}
-	return p
+	return c, links
+}
+
+// pick returns the leader among the servers, or a follower.
+func pick(t *testing.T, servers []*harness.Server, wantsLeader bool) (m member) {
+	harness.Await(t, "a member in that role", func() bool {
+		return slices.ContainsFunc(servers, func(s *harness.Server) bool {
+			m = connect(t, s)
+			status, err := m.Status(patient(t), s.Endpoint)
+			return err == nil && (status.Leader == m.id) == wantsLeader
+		})
+	})
+	return m
+}
+
+func startPair(t *testing.T, asksLeader bool) pair {
+	c, _ := startVoters(t, 2)
+	asked := pick(t, c.Members, asksLeader)
+	return pair{c, t, asked, connect(t, c.Others(asked.server)[0])}
 }
 
 func (p pair) add() []*pb.Member {
@@ -139,20 +150,31 @@ func TestMembershipChangeSurvivesKill(t *testing.T) {
 }
 
 // On a slow link, the kill overtakes a commit that the removed member sends with its response.
-func TestOwnRemovalSurvivesKillOfTheOtherMember(t *testing.T) {
+// The members that then restart are no quorum of the previous voters.
+func TestOwnRemovalSurvivesKillOfTheOtherMembers(t *testing.T) {
 	t.Parallel()
-	for _, asksLeader := range []bool{true, false} {
-		t.Run(fmt.Sprint("leader ", asksLeader), func(t *testing.T) {
-			t.Parallel()
-			p := startPair(t, asksLeader)
-			defer p.links.Throttle(p.asked.server, p.asked.id, 2000)()
-			_, err := p.asked.MemberRemove(patient(t), p.asked.id)
-			harness.Must(t, err)
-			p.Kill()
+	for _, size := range []int{2, 4} {
+		for _, asksLeader := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%d voters, leader %t", size, asksLeader), func(t *testing.T) {
+				t.Parallel()
+				c, links := startVoters(t, size)
+				asked := pick(t, c.Members, asksLeader)
+				remaining := c.Others(asked.server)
+				if size == 4 {
+					down := pick(t, remaining, false).server
+					down.Kill()
+					remaining = slices.DeleteFunc(remaining, func(s *harness.Server) bool { return s == down })
+				}
+				defer links.Throttle(asked.server, asked.id, 2000)()
+				_, err := asked.MemberRemove(patient(t), asked.id)
+				harness.Must(t, err)
+				c.Kill()
 
-			harness.Must(t, p.other.server.Run())
-			_, err = p.other.Put(patient(t), "key", "value")
-			harness.Must(t, err)
-		})
+				for _, s := range remaining {
+					harness.Must(t, s.Launch())
+				}
+				harness.Await(t, "a put", func() bool { return remaining[0].Etcdctl("put", "key", "value").Code == 0 })
+			})
+		}
 	}
 }

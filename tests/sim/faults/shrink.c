@@ -16,8 +16,10 @@ struct removal {
     bool has_response;
 };
 
-/* The index of the last removal that each slot has acknowledged. */
+/* The index of the last removal of another member that each slot has acknowledged. */
 static uint64_t acknowledged_index[SIM_SLOTS];
+/* A voter that stays down until the others have taken a write, or NULL. */
+static struct member *absent;
 
 static void check_removal_is_kept(struct life *life)
 {
@@ -38,7 +40,7 @@ static struct member *any_remaining(void)
         struct member *m =
             member_at((unsigned)sim_below(member_settings.first_members));
 
-        if (!m->removed)
+        if (!m->removed && m != absent)
             return m;
     }
 }
@@ -52,13 +54,21 @@ static bool has_applied_removal(const struct member *m,
            cluster_is_removed(life->node->domain.cluster, leaving->id);
 }
 
+static bool any_has_applied_removal(const struct member *leaving)
+{
+    for (unsigned i = 0; i < member_settings.first_members; i++)
+        if (has_applied_removal(member_at(i), leaving))
+            return true;
+    return false;
+}
+
 static void on_removal_ended(struct node_change *change)
 {
     struct removal *r = container_of(change, struct removal, change);
 
     sim_say("%u responds to the removal: %s", r->asked->slot,
             err_text(change->err));
-    if (change->err == 0)
+    if (change->err == 0 && change->id != member_at(r->asked->slot)->id)
         acknowledged_index[r->asked->slot] = r->asked->node->members.conf_index;
     cluster_list_close(&change->members);
     r->has_response = true;
@@ -71,50 +81,49 @@ static void send_removal(void *arg)
     node_change_members(r->asked->node, &r->change);
 }
 
-/* Returns right after the event in which the member responds; true if it reports success. */
-static bool request_removal(struct life *asked, const struct member *leaving)
+/* Returns right after the event in which the member responds, or earlier: after the one in
+ * which the first member applies the removal. */
+static void request_removal(struct life *asked, const struct member *leaving)
 {
     struct removal *r = mem_zalloc(sizeof(*r));
+    bool awaits_response = sim_chance(600);
 
     r->asked = asked;
     r->change = (struct node_change){.kind = NODE_REMOVE_MEMBER,
                                      .id = leaving->id,
                                      .done = on_removal_ended};
     sim_at(SIM_US, asked, send_removal, r);
-    while (!r->has_response && !asked->dead && sim_step())
+    while (!r->has_response && !asked->dead &&
+           (awaits_response || !any_has_applied_removal(leaving)) && sim_step())
         continue;
-    return r->has_response && r->change.err == 0;
 }
 
 /* The strict check refuses a removal for some seconds after a restart. A member that
- * removes itself may also exit without a response; the result is then false. */
-static bool remove_with_retries(struct member *asked,
+ * removes itself may also exit without a response. */
+static void remove_with_retries(struct member *asked,
                                 const struct member *leaving)
 {
     uint64_t end_ns = sim.now_ns + REMOVAL_NS;
-    bool is_acknowledged = false;
 
-    while (!has_applied_removal(asked, leaving)) {
+    while (!any_has_applied_removal(leaving)) {
         SIM_RULE(sim.now_ns < end_ns, "%u cannot be removed", leaving->slot);
         run_until(sim.now_ns + sim_below(SIM_S));
         if (member_life(asked->slot) != NULL)
-            is_acknowledged = request_removal(asked->life, leaving);
+            request_removal(asked->life, leaving);
         else
             asked = any_remaining();
     }
-    return is_acknowledged;
 }
 
-/* Without a response, the last member may lack the commit. It cannot commit the removal again
- * on its own, so it must not crash yet (docs/internals/consensus.md, "Membership changes"). */
-static void await_last_member(const struct member *leaving)
+/* The two voters that then remain of four are no quorum of the previous members. */
+static void stop_one_of_four(void)
 {
-    const struct member *last = any_remaining();
-    uint64_t end_ns = sim.now_ns + REMOVAL_NS;
-
-    while (!has_applied_removal(last, leaving) && sim_step())
-        SIM_RULE(sim.now_ns < end_ns, "%u does not learn that it is alone",
-                 last->slot);
+    if (member_count() != 4 || sim_chance(300))
+        return;
+    absent = any_remaining();
+    sim_say("%u stays down during the next removal", absent->slot);
+    member_crash(absent, false);
+    ledger_await_write();
 }
 
 static void crash_most_members(void)
@@ -136,29 +145,23 @@ static void crash_most_members(void)
 
 static void shrink_by_one(void)
 {
+    stop_one_of_four();
+
     struct member *asked = any_remaining();
     struct member *leaving = any_remaining();
 
-    sim_say("the operator removes %u through %u, while %u leads", leaving->slot,
-            asked->slot, member_leader()->slot);
+    sim_say("the operator removes %u through %u", leaving->slot, asked->slot);
     leaving->removed = true;
-    bool is_acknowledged = remove_with_retries(asked, leaving);
-    if (member_count() == 1 && !is_acknowledged)
-        await_last_member(leaving);
+    remove_with_retries(asked, leaving);
     crash_most_members();
     ledger_await_write();
+    if (absent != NULL)
+        member_start(absent);
+    absent = NULL;
     run_await(run_unconverged);
     SIM_RULE(has_applied_removal(any_remaining(), leaving),
              "%u is a member again after its removal", leaving->slot);
     member_crash(leaving, false);
-}
-
-/* A full window or a leadership transfer can keep the commit from the last member until
- * the removed leader has left, even without a crash. */
-static unsigned final_size(void)
-{
-    return member_settings.messages <= 4 || member_settings.has_priorities ? 2
-                                                                           : 1;
 }
 
 void shrink_run(void)
@@ -166,7 +169,7 @@ void shrink_run(void)
     run_await(run_unconverged);
     rules_end();
     ledger_start();
-    while (member_count() > final_size())
+    while (member_count() > 1)
         shrink_by_one();
     ledger_stop();
     run_until(sim.now_ns + SIM_S);

@@ -1,5 +1,5 @@
-/* Ends a run by removing members until one or two are left. Any member may be removed, and
- * any may take the request. Kills and power failures follow each acknowledgement. */
+/* Ends a run by removing members until one is left. Any member may be removed, and any may
+ * take the request. Kills and power failures follow each removal. */
 #ifndef SIM_SHRINK_H
 #define SIM_SHRINK_H
 

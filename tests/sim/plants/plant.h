@@ -43,10 +43,12 @@ enum plant_focus {
     FOCUS_RESTORE = 1 << 30,
 };
 
+/* Another phase. An enumerator cannot have this bit. */
+#define FOCUS_SHRINK (1U << 31)
 #define FOCUS_DISASTER (FOCUS_RECOVER | FOCUS_FORCE | FOCUS_RESTORE)
 #define FOCUS_PHASES                                                           \
     (FOCUS_QUOTA | FOCUS_MINORITY | FOCUS_SLOW_DISKS | FOCUS_REFOUND |         \
-     FOCUS_DISASTER)
+     FOCUS_DISASTER | FOCUS_SHRINK)
 
 struct plant {
     const char *name;

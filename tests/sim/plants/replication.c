@@ -32,6 +32,10 @@ PLANT(hole_is_torn, "hole-is-torn",
       "zeros inside the WAL are taken for a torn write",
       "has acknowledged index|now knows of|has forgotten its vote",
       FOCUS_ZERO_WAL);
+PLANT(
+    leaves_early, "leaves-early",
+    "a voter applies its removal before another member has the commit on disk",
+    "the cluster serves no write", FOCUS_SHRINK);
 PLANT(read_unasked, "read-unasked", "a read passes without a barrier",
       "comes before it|is ordered before revision");
 PLANT(read_by_lease, "read-by-lease",
@@ -148,10 +152,17 @@ SIM_WRAP(void, raft_update, struct raft *raft, struct raft_update *update)
 }
 
 /* This sync would also hide commit-unwritten. */
-SIM_WRAP(bool, rlog_commits_conf_change, const struct rlog *log, uint64_t after)
+SIM_WRAP(bool, rlog_has_conf_change, const struct rlog *log, uint64_t after,
+         uint64_t last)
 {
     return !(updating && (change_commit_unsynced.on || commit_unwritten.on)) &&
-           __real_rlog_commits_conf_change(log, after);
+           __real_rlog_has_conf_change(log, after, last);
+}
+
+SIM_WRAP(uint64_t, core_storable_commit, const struct raft *raft)
+{
+    return leaves_early.on ? raft->log.committed
+                           : __real_core_storable_commit(raft);
 }
 
 SIM_WRAP(int, raft_propose, struct raft *raft, struct raft_entry *entries,

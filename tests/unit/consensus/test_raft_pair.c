@@ -31,13 +31,6 @@ static void follower_responds(struct raft *raft, enum raft_message_type type)
     assert_int_equal(raft_step(raft, &response), 0);
 }
 
-static void assert_announces(const struct raft_update *update, uint64_t commit)
-{
-    assert_true(update->message_count > 0);
-    for (size_t i = 0; i < update->message_count; i++)
-        assert_int_equal(update->messages[i].commit, commit);
-}
-
 static struct raft *new_first_voter(bool pre_vote)
 {
     struct raft_conf_state conf = {0};
@@ -75,37 +68,10 @@ static void a_pre_vote_counts_for_one_term_only(void **state)
     raft_free(raft);
 }
 
-static void a_removal_is_announced_after_the_sync(void **state)
-{
-    struct raft_conf_change removal = {
-        .v1 = true,
-        .change_count = 1,
-        .changes[0] = {RAFT_CONF_REMOVE_NODE, 2}};
-    struct raft *raft = new_first_voter(false);
-    struct raft_update update;
-
-    (void)state;
-    raft_campaign(raft);
-    follower_responds(raft, RAFT_MSG_VOTE_RESP);
-    follower_responds(raft, RAFT_MSG_APP_RESP);
-    assert_int_equal(raft_propose_conf_change(raft, &removal), 0);
-    follower_responds(raft, RAFT_MSG_APP_RESP);
-
-    raft_tick(raft); /* A heartbeat carries a commit index too. */
-    raft_update(raft, &update);
-    assert_int_equal(update.append->hard_state.commit, 2);
-    assert_announces(&update, 1);
-    raft_append_done(raft, update.append);
-    raft_update(raft, &update);
-    assert_announces(&update, 2);
-    raft_free(raft);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_pre_vote_counts_for_one_term_only),
-        cmocka_unit_test(a_removal_is_announced_after_the_sync),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
