@@ -614,9 +614,11 @@ void raft_give_back(struct raft *raft, uint64_t index);
 
 /* Reports whether the caller is still applying entries up to raft_init's `applied` from its
  * own storage. Meanwhile no entries are returned for applying, and the member does not
- * campaign, because its configuration may be outdated. Set it before the first event.
- * The caller may also set it later, to suspend applying. */
+ * campaign, because its configuration may be outdated. Set it before the first event. */
 void raft_set_replaying(struct raft *raft, bool replaying);
+/* While `suspended`, no entries are returned for applying. The member still campaigns, unless
+ * a configuration change is among them. */
+void raft_suspend_applying(struct raft *raft, bool suspended);
 
 /* Synchronous mode: reports that all work of the last update is complete. */
 void raft_advance(struct raft *raft);

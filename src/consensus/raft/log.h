@@ -56,6 +56,7 @@ struct rlog {
     bool snapshot_in_progress;
 
     bool replaying; /* see raft_set_replaying */
+    bool suspended; /* see raft_suspend_applying */
 
     /* Limits the bytes that are being applied at one time. */
     uint64_t max_applying_size;

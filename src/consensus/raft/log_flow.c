@@ -107,6 +107,7 @@ bool rlog_has_committed(const struct rlog *log, bool allow_unstable)
     /* A pending snapshot must be installed before the entries that follow it
      * are applied. */
     return !log->applying_paused && log->snapshot == NULL && !log->replaying &&
+           !log->suspended &&
            log->applying < max_appliable(log, allow_unstable);
 }
 

@@ -317,6 +317,11 @@ void raft_set_replaying(struct raft *r, bool replaying)
     r->log.replaying = replaying;
 }
 
+void raft_suspend_applying(struct raft *r, bool suspended)
+{
+    r->log.suspended = suspended;
+}
+
 void raft_advance(struct raft *r)
 {
     CHECK(!r->config.async_storage && r->advance_due);

@@ -1,8 +1,7 @@
 /* Suspends applying while the `may_apply` hook refuses the next entry.
  *
- * Raft treats the wait like a replay: it returns no entries for applying and does not
- * campaign, but it still sends heartbeats, votes and appends. The waiting entries count
- * towards the limits at which a follower drops appends. */
+ * Raft returns no entries for applying, but the member still campaigns, leads, votes and
+ * appends. The waiting entries count towards the limits at which a follower drops appends. */
 #include "internal.h"
 
 static void set_apply_waits(struct engine *engine, bool waits)
@@ -10,7 +9,7 @@ static void set_apply_waits(struct engine *engine, bool waits)
     if (waits == engine->apply_waits)
         return;
     engine->apply_waits = waits;
-    raft_set_replaying(engine->raft, waits || engine->replay.active);
+    raft_suspend_applying(engine->raft, waits);
     /* engine_turn has left the requests in their queue during the wait. */
     if (!waits)
         wake_up(&engine->wake);

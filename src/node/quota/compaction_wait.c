@@ -10,8 +10,8 @@
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
 
-/* A hung disk or a long hash can delay a compaction indefinitely. A member that serves
- * clients waits only this long, which is less than the request timeout. */
+/* A hung disk or a long hash can delay a compaction indefinitely. A member that leads or
+ * serves clients waits only this long, which is less than the request timeout. */
 #define SERVING_WAIT_MS 5000
 
 /* Returns the limit for compactions that begin with `occupied` bytes. It always allows some
@@ -56,21 +56,21 @@ static void on_compactions_ended(void *arg, int err)
 }
 
 /* A member that is current applies at the leader's pace, so a wait would only delay its
- * clients. A serving member without a leader must be able to campaign. */
-static bool is_catching_up(const struct quota *quota)
+ * clients. After a short partition or the loss of the leader, the only sign of a backlog is
+ * that compactions pile up. A leader's own entries were checked when it proposed them. */
+static bool is_catching_up(const struct quota *quota,
+                           const struct raft_entry *entry)
 {
     const struct engine *engine = quota->engine;
+    bool piles_up = mvcc_compacted(quota->domain->mvcc) > quota->limit_rev;
 
     if (engine->role == RAFT_LEADER)
-        return false;
-    if (atomic_load(&engine->status.stage) != NODE_SERVING)
+        return piles_up && entry->term < engine->term;
+    if (piles_up || atomic_load(&engine->status.stage) != NODE_SERVING)
         return true;
-    if (engine->leader == RAFT_NONE)
-        return false;
-    /* After a short partition, the only sign is that compactions pile up. */
-    return mvcc_compacted(quota->domain->mvcc) > quota->limit_rev ||
-           !engine_is_fresh(engine) ||
-           atomic_load(&engine->status.availability) != NODE_AVAILABLE;
+    return engine->leader != RAFT_NONE &&
+           (!engine_is_fresh(engine) ||
+            atomic_load(&engine->status.availability) != NODE_AVAILABLE);
 }
 
 bool quota_may_apply(struct quota *quota, const struct raft_entry *entry)
@@ -81,7 +81,7 @@ bool quota_may_apply(struct quota *quota, const struct raft_entry *entry)
         quota->waited_ms = 0;
         return true;
     }
-    if (!is_catching_up(quota) || quota->waited_ms >= SERVING_WAIT_MS)
+    if (!is_catching_up(quota, entry) || quota->waited_ms >= SERVING_WAIT_MS)
         return true;
     mvcc_expedite_compactions(quota->domain->mvcc, on_compactions_ended,
                               engine);
@@ -94,7 +94,8 @@ void quota_count_wait(struct quota *quota)
     const struct engine *engine = quota->engine;
 
     if (!engine->apply_waits ||
-        atomic_load(&engine->status.stage) != NODE_SERVING)
+        (engine->role != RAFT_LEADER &&
+         atomic_load(&engine->status.stage) != NODE_SERVING))
         return;
     quota->waited_ms += engine->config.heartbeat_ms;
     if (quota->waited_ms >= SERVING_WAIT_MS)

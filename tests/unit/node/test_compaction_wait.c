@@ -1,5 +1,5 @@
 /* Tests which members wait for a compaction while their store is almost full. */
-#include "node/quota.h"
+#include "node/quota/internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -52,11 +52,18 @@ WRAP(uint64_t, clock_mono_ns, void)
     return 0;
 }
 
+static struct domain domain = {.quota_bytes = QUOTA_BYTES};
+static struct quota quota;
+
+static int begin_compaction(void **state)
+{
+    (void)state;
+    quota = (struct quota){.domain = &domain};
+    return 0;
+}
+
 static bool waits(struct engine *engine)
 {
-    static struct domain domain = {.quota_bytes = QUOTA_BYTES};
-    static struct quota quota = {.domain = &domain};
-
     quota.engine = engine;
     return !quota_may_apply(&quota, &(struct raft_entry){.term = 2, .len = 9});
 }
@@ -80,19 +87,48 @@ static void only_a_member_that_catches_up_waits(void **state)
     assert_false(waits(&engine));
     compacted_rev++;
     assert_true(waits(&engine));
+}
 
-    /* It must be able to campaign, and then to serve. */
-    engine.leader = RAFT_NONE;
+static void without_a_leader_only_piled_up_compactions_count(void **state)
+{
+    static struct engine engine = {.role = RAFT_FOLLOWER, .term = 3};
+
+    (void)state;
+    engine.status.stage = NODE_SERVING;
+    engine.freshness.gaps++;
     assert_false(waits(&engine));
-    engine.leader = 1;
-    engine.role = RAFT_LEADER;
+    compacted_rev++;
+    assert_true(waits(&engine));
+}
+
+static void a_leader_waits_only_in_its_backlog(void **state)
+{
+    static struct engine engine = {.role = RAFT_LEADER, .leader = 1, .term = 3};
+
+    (void)state;
+    assert_false(waits(&engine));
+    compacted_rev++;
+    assert_true(waits(&engine));
+    engine.term = 2;
+    assert_false(waits(&engine));
+
+    /* The cluster waits with it, so the limit applies before it serves. */
+    engine.term = 3;
+    engine.apply_waits = true;
+    engine.config.heartbeat_ms = 5000;
+    quota_count_wait(&quota);
     assert_false(waits(&engine));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_a_member_that_catches_up_waits),
+        cmocka_unit_test_setup(only_a_member_that_catches_up_waits,
+                               begin_compaction),
+        cmocka_unit_test_setup(without_a_leader_only_piled_up_compactions_count,
+                               begin_compaction),
+        cmocka_unit_test_setup(a_leader_waits_only_in_its_backlog,
+                               begin_compaction),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,6 +33,7 @@ struct bench {
     bool third_connected; /* for longer than OTHER */
     bool fails;           /* applying an entry is fatal */
     bool unfinished;      /* entries need more slices */
+    bool refuses_entries; /* in the `may_apply` hook */
     unsigned apply_us;
     size_t applied;
     size_t batches;
@@ -166,9 +167,10 @@ static void on_flush(void *arg)
 
 static bool on_may_apply(void *arg, const struct raft_entry *entry)
 {
-    (void)arg;
+    const struct bench *b = arg;
+
     (void)entry;
-    return true;
+    return !b->refuses_entries;
 }
 
 static void on_authorize(void *arg, struct node_request *request)
@@ -951,6 +953,24 @@ static void asks_at_once_where_the_leader_died(void **state)
     assert_int_equal(b->engine.term, 1);
 }
 
+static void campaigns_while_applying_waits(void **state)
+{
+    struct bench *b = *state;
+    struct raft_entry entry = {.term = 1, .index = 1};
+    struct raft_message append = message(b, RAFT_MSG_APP);
+
+    b->refuses_entries = true;
+    append.term = 1;
+    append.entries = &entry;
+    append.entry_count = 1;
+    append.commit = 1;
+    hear(b, &append);
+    until(b, b->engine.apply_waits);
+    engine_died(&b->engine, OTHER);
+    until(b, said(b, RAFT_MSG_PRE_VOTE) != NULL);
+    assert_int_equal(b->applied, 0);
+}
+
 static void a_leader_that_is_heard_again_stays(void **state)
 {
     struct bench *b = *state;
@@ -1351,6 +1371,7 @@ int main(void)
         OF_THREE(a_current_transferee_outranks_a_reachable_one),
         OF_THREE(a_lagging_follower_does_not_hide_the_backlog),
         OF_THREE(asks_at_once_where_the_leader_died),
+        OF_THREE(campaigns_while_applying_waits),
         OF_THREE(a_leader_that_is_heard_again_stays),
         OF_THREE(an_election_restarts_the_leaderless_time),
         OF_THREE(a_leader_exit_does_not_shorten_streams),
