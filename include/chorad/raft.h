@@ -375,6 +375,8 @@ struct raft_config {
     /* Ignores votes that arrive after the candidate's timeout, so that no election
      * completes on disks that slow. For comparison with etcd, which does this. */
     bool ignores_late_votes;
+    /* Sends no commit index in vote requests. For comparison with etcd, which sends none. */
+    bool commitless_vote_requests;
     enum raft_read_option read_option;
     uint64_t seed;
     /* Lines below log_level are not formatted. `log` may be NULL. */

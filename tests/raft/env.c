@@ -97,6 +97,7 @@ void env_add_node(struct env *env, const struct raft_config *config,
     mine.early_vote_requests = true;
     mine.termless_proposals = true;
     mine.eager_messages = true;
+    mine.commitless_vote_requests = true;
     mine.unchecked_commits = true;
     mine.ignores_late_votes = true;
     struct raft_init init = {

@@ -35,12 +35,16 @@ static void ask_for_vote(struct raft *r, uint64_t id, uint64_t term,
         context = shared_new(sizeof(force) - 1);
         memcpy(context->data, force, sizeof(force) - 1);
     }
-    core_send(r, (struct raft_message){.type = type,
-                                       .to = id,
-                                       .term = term,
-                                       .index = last.index,
-                                       .log_term = last.term,
-                                       .context = context});
+    core_send(r,
+              (struct raft_message){.type = type,
+                                    .to = id,
+                                    .term = term,
+                                    .index = last.index,
+                                    .log_term = last.term,
+                                    .commit = r->config.commitless_vote_requests
+                                                  ? 0
+                                                  : r->log.committed,
+                                    .context = context});
 }
 
 static void campaign_now(struct raft *r, enum campaign campaign)
@@ -115,8 +119,25 @@ static void log_vote(struct raft *r, const struct raft_message *m,
          m->index, r->term);
 }
 
+/* After a removal has lowered the quorum, the voter with the longest log may not know of that
+ * commit. It would then need more votes than remain, and refuse every voter that knows. It
+ * therefore takes the commit from a candidate whose last entry it has, as from an empty append. */
+static void learn_conf_change_commit(struct raft *r,
+                                     const struct raft_message *m)
+{
+    if (r->role == RAFT_LEADER || m->commit > m->index ||
+        !rlog_matches(&r->log, (struct entry_id){m->log_term, m->index}) ||
+        !rlog_has_conf_change(&r->log, r->log.committed, m->commit))
+        return;
+    rlog_commit_to(&r->log, m->commit);
+    /* The change might remove this member, so its own campaign ends. */
+    if (r->role != RAFT_FOLLOWER)
+        core_become_follower(r, r->term, RAFT_NONE);
+}
+
 void core_handle_vote(struct raft *r, const struct raft_message *m)
 {
+    learn_conf_change_commit(r, m);
     /* This member can vote in three cases: it repeats its vote; it has not
      * voted and knows no leader in this term; or the request is a pre-vote for
      * a later term. Learners vote too, because the candidate may already know

@@ -178,12 +178,40 @@ static void other_removals_do_not_wait(void **state)
     }
 }
 
+static void receive_pre_vote(struct voter *voter, uint64_t log_term)
+{
+    receive(voter, (struct raft_message){.type = RAFT_MSG_PRE_VOTE,
+                                         .from = 3,
+                                         .term = 3,
+                                         .index = REMOVAL_INDEX,
+                                         .log_term = log_term,
+                                         .commit = REMOVAL_INDEX});
+}
+
+/* Member 3 knows of the commit, but has the shorter log. Member 1 would need three votes. */
+static void a_vote_request_carries_the_commit(void **state)
+{
+    struct voter follower = follower_of_four(2, REMOVAL_INDEX - 1);
+
+    (void)state;
+    raft_forget_leader(follower.raft);
+    receive_pre_vote(&follower, 2);
+    assert_int_equal(follower.applied, REMOVAL_INDEX - 1);
+    receive_pre_vote(&follower, 1);
+    assert_int_equal(follower.applied, REMOVAL_INDEX);
+    raft_campaign(follower.raft);
+    drain_updates(&follower);
+    assert_int_equal(follower.sent_commit, REMOVAL_INDEX);
+    raft_free(follower.raft);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leader_announces_its_removal_and_waits),
         cmocka_unit_test(a_follower_campaigns_while_it_waits),
         cmocka_unit_test(other_removals_do_not_wait),
+        cmocka_unit_test(a_vote_request_carries_the_commit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
