@@ -109,8 +109,8 @@ bool boot_store_may_be_restored(const struct boot *boot);
 bool boot_is_first_after_restore(const struct boot *boot);
 /* Whether a restore has written the WAL, and no leader has added to it. */
 bool boot_wal_is_restored(const struct boot *boot);
-/* Sets WAL_FOREIGN if --wal-dir does not belong to a restored data directory. `marked`
- * means that chorad has marked the store as restored. */
+/* Sets WAL_FOREIGN if --wal-dir or the WAL's identity file does not belong to a restored data
+ * directory. `marked` means that chorad has marked the store as restored. */
 int boot_inspect_restore(struct boot *boot, bool marked, struct errmsg *msg);
 
 /* ---- first_term.c ---- */

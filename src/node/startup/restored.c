@@ -51,16 +51,24 @@ static int read_restored_cluster(const char *wal_dir, uint64_t *id,
     return 0;
 }
 
-/* Restored segments may have been moved next to the old WAL's identity file. With it,
- * the member would accept peers that still have the old data. */
+/* Restored segments may have been moved next to the old WAL's identity file. With it, the
+ * member would accept peers that still have the old data. No restore writes a history id, and
+ * a startup that could have learned one has also written the store's copy. */
 static int inspect_restored_identity(struct boot *boot, struct errmsg *msg)
 {
     const char *wal_dir = boot->startup->wal_dir;
     struct identity identity;
-    int err = identity_read_file(wal_dir, 0, &identity, msg);
+    uint64_t cluster_id;
+    int err;
 
+    if (boot->store_copy.n > 0)
+        return 0;
+    err = identity_read_file(wal_dir, 0, &identity, msg);
     if (identity.history == 0)
         return err == ERR_IO ? err : 0;
+    err = read_restored_cluster(wal_dir, &cluster_id, msg);
+    if (cluster_id == 0)
+        return err;
     startup_set(&boot->facts, WAL_FOREIGN);
     (void)err_set(&boot->cause, ERR_INVALID,
                   "%s has been restored, but %s/" DATA_NAME_IDENTITY
@@ -71,7 +79,8 @@ static int inspect_restored_identity(struct boot *boot, struct errmsg *msg)
 
 /* A restore by etcd or an older release can be recognized only by the WAL that
  * it left in the data directory. */
-int boot_inspect_restore(struct boot *boot, bool marked, struct errmsg *msg)
+static int inspect_restored_wal_dir(struct boot *boot, bool marked,
+                                    struct errmsg *msg)
 {
     const struct startup *startup = boot->startup;
     uint64_t inner_id;
@@ -85,10 +94,8 @@ int boot_inspect_restore(struct boot *boot, bool marked, struct errmsg *msg)
     if (err < 0 || (!marked && inner_id == 0))
         return err;
     err = read_restored_cluster(startup->wal_dir, &outer_id, msg);
-    if (err < 0)
+    if (err < 0 || (outer_id != 0 && (inner_id == 0 || inner_id == outer_id)))
         return err;
-    if (outer_id != 0 && (inner_id == 0 || inner_id == outer_id))
-        return marked ? inspect_restored_identity(boot, msg) : 0;
     startup_set(&boot->facts, WAL_FOREIGN);
     (void)err_set(
         &boot->cause, ERR_INVALID,
@@ -97,4 +104,13 @@ int boot_inspect_restore(struct boot *boot, bool marked, struct errmsg *msg)
         "directories and restore again with it",
         startup->config->data_dir, startup->wal_dir);
     return 0;
+}
+
+int boot_inspect_restore(struct boot *boot, bool marked, struct errmsg *msg)
+{
+    int err = inspect_restored_wal_dir(boot, marked, msg);
+
+    return err < 0 || startup_is(&boot->facts, WAL_FOREIGN)
+               ? err
+               : inspect_restored_identity(boot, msg);
 }

@@ -117,19 +117,24 @@ func TestWALSegmentsThatReturnKeepTheNewerIdentity(t *testing.T) {
 
 func TestRestoredWALSegmentsRefuseTheOldIdentity(t *testing.T) {
 	t.Parallel()
-	wal := harness.TempDir(t)
-	s := harness.StartCluster(t, harness.Options{Args: []string{"--wal-dir", wal}}, "").Members[0]
-	harness.Await(t, "the history ID", func() bool { return historyIn(t, wal) != " history=0" })
-	s.Shutdown(t)
-	harness.Must(t, os.RemoveAll(s.DataDir))
-	restore(t, s.Binary, saveSnapshot(t), s)
-	harness.Run(t, "sh", "-c", `rm "$1"/*.wal && mv "$0"/*.wal "$1"`, defaultWAL(s), wal).Expect(t, 0, "")
+	for name, program := range map[string]string{"chorad": harness.Chorad(t), "etcdutl": harness.Tool(t, "etcdutl")} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			wal := harness.TempDir(t)
+			s := harness.StartCluster(t, harness.Options{Args: []string{"--wal-dir", wal}}, "").Members[0]
+			harness.Await(t, "the history ID", func() bool { return historyIn(t, wal) != " history=0" })
+			s.Shutdown(t)
+			harness.Must(t, os.RemoveAll(s.DataDir))
+			restore(t, program, saveSnapshot(t), s)
+			harness.Run(t, "sh", "-c", `rm "$1"/*.wal && mv "$0"/*.wal "$1"`, defaultWAL(s), wal).Expect(t, 0, "")
 
-	if s.Run() == nil {
-		t.Fatal("the member has started with the old identity")
+			if s.Run() == nil {
+				t.Fatal("the member has started with the old identity")
+			}
+			s.AwaitLog(t, "identity is from before the restore")
+			harness.Must(t, os.Remove(filepath.Join(wal, "identity")))
+			harness.Must(t, s.Run())
+			requireKey(t, s, "saved")
+		})
 	}
-	s.AwaitLog(t, "identity is from before the restore")
-	harness.Must(t, os.Remove(filepath.Join(wal, "identity")))
-	harness.Must(t, s.Run())
-	requireKey(t, s, "saved")
 }
