@@ -47,7 +47,7 @@
  *
  * The store's directory has a copy of the file, which ties the store to its history when
  * the WAL is on another volume, and replaces a missing or older file. A restore writes one
- * without entries there. */
+ * without entries there, which has the same origin as the WAL's file. */
 #ifndef CHORAD_IDENTITY_H
 #define CHORAD_IDENTITY_H
 

@@ -250,6 +250,25 @@ static int note_number(const struct restore *r, const char *dir,
     return err;
 }
 
+/* The result has no entries. */
+static struct identity restored_identity(const struct restore *r)
+{
+    return (struct identity){.origin = r->edits.origin,
+                             .parent = r->edits.parent,
+                             .parent_index = r->edits.parent_index,
+                             .backup_url = r->edits.backup_url};
+}
+
+/* An identity file without entries marks the store as restored. Startup then refuses a
+ * --wal-dir that does not hold the WAL of a restore. The mark repeats the origin, because the
+ * segments may be moved without their identity file. */
+static int mark_store_restored(const struct restore *r, const char *kv_dir)
+{
+    struct identity mark = restored_identity(r);
+
+    return identity_write_file(kv_dir, &mark, r->msg);
+}
+
 static int build_restored_store(struct restore *r)
 {
     struct data_path tmp = data_path(r->data_dir, DATA_NEW);
@@ -271,10 +290,8 @@ static int build_restored_store(struct restore *r)
         err = edit_store(r, store);
         store_close(store);
     }
-    /* An identity file without entries marks the store as restored. Startup
-     * then refuses a --wal-dir that does not hold the WAL of a restore. */
     if (err == 0)
-        err = identity_write_file(dir.text, &(struct identity){0}, r->msg);
+        err = mark_store_restored(r, dir.text);
     if (err == 0 && r->edits.etcd_bytes > 0)
         err = note_number(r, tmp.text, DATA_NAME_RESTORED, r->edits.etcd_bytes);
     if (err == 0)
@@ -288,10 +305,7 @@ static int build_restored_store(struct restore *r)
 
 static int write_origin(const struct restore *r, const char *wal_dir)
 {
-    struct identity identity = {.origin = r->edits.origin,
-                                .parent = r->edits.parent,
-                                .parent_index = r->edits.parent_index,
-                                .backup_url = r->edits.backup_url};
+    struct identity identity = restored_identity(r);
 
     (void)identity_add(&identity,
                        (struct identity_entry){r->own_id, random_u64() | 1});

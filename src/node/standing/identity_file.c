@@ -88,20 +88,32 @@ static int read_identity(struct standing *standing, const char *wal_dir,
                    err == ERR_CORRUPT ? ": " REPLACE_MEMBER : "");
 }
 
+/* A restore's mark in the store has no entries. It has the origin, unless that is the revision. */
+static struct identity read_restore_mark(const struct standing *standing)
+{
+    struct identity mark;
+
+    /* The startup has already failed if this file gave an I/O error. */
+    (void)identity_read_file(standing->domain->dir, 0, &mark, NULL);
+    return mark.n == 0 ? mark : (struct identity){0};
+}
+
 static void create_identity(struct standing *standing,
                             const struct cluster_start *start, uint64_t term)
 {
     struct identity *identity = &standing->identity;
     bool founds = start->self != 0 && !start->join;
+    bool is_restored = start->self == 0 && term == 1;
 
-    *identity = (struct identity){0};
+    *identity =
+        is_restored ? read_restore_mark(standing) : (struct identity){0};
     (void)identity_add(identity,
                        (struct identity_entry){standing->domain->member_id,
                                                standing_random_id()});
     /* Founding and restoring both start in term 1, and the first leader's term
      * is at least 2. A member that joins or is upgraded learns the origin from
      * its peers, if one of them knows it. */
-    if (founds || (start->self == 0 && term == 1))
+    if ((founds || is_restored) && identity->origin == 0)
         identity->origin = (uint64_t)mvcc_revision(standing->domain->mvcc);
     if (founds && standing->config->bootstrap_require_all)
         for (size_t i = 0; i < start->list.n; i++)

@@ -138,3 +138,24 @@ func TestRestoredWALSegmentsRefuseTheOldIdentity(t *testing.T) {
 		})
 	}
 }
+
+// The origin of a restored backup is a hash, which startup cannot compute again.
+func TestRestoredWALSegmentsKeepTheOrigin(t *testing.T) {
+	t.Parallel()
+	url := "file://" + harness.TempDir(t)
+	source := harness.Start(t, harness.Options{Args: []string{"--backup-url", url}})
+	put(t, source, "saved")
+	harness.Run(t, source.Binary, "backup", "now", "--endpoints", source.Endpoint).Expect(t, 0, "")
+	source.Shutdown(t)
+
+	cluster := harness.NewCluster(t, harness.Options{}, "", "")
+	for _, s := range cluster.Members {
+		harness.Run(t, s.Binary, "backup", "restore", "--backup-url", url, "--name", s.Name, "--data-dir", s.DataDir,
+			"--initial-cluster", s.Cluster, "--initial-advertise-peer-urls", s.PeerURL).Expect(t, 0, "")
+	}
+	s := cluster.Members[0]
+	s.SetArgs("--wal-dir", transferSegments(t, "mv", defaultWAL(s)))
+	harness.Must(t, os.RemoveAll(defaultWAL(s)))
+	harness.Must(t, cluster.Run())
+	requireKey(t, s, "saved")
+}
