@@ -59,6 +59,43 @@ static int open_member_domain(struct domain *domain, const char *kv_dir,
                    cause.text);
 }
 
+static bool contents_are_empty(const struct wal_contents *log)
+{
+    return log->entry_count == 0 && log->snapshot.index == 0 &&
+           log->hard_state.term == 0;
+}
+
+/* The directory id stands for all that the member has acknowledged, so an empty WAL must not
+ * get it. */
+static int complete_wal_dir(const struct boot *boot,
+                            const struct wal_contents *log, struct errmsg *msg)
+{
+    return contents_are_empty(log)
+               ? 0
+               : standing_restore_identity(boot->startup->config,
+                                           log->metadata.node_id, msg);
+}
+
+/* The copy is the last identity file if only the segments were moved, so the WAL gets it first.
+ * inspect_wal reports a WAL that is missing or damaged. */
+static int drop_store_copy(const struct boot *boot, const char *kv_dir,
+                           struct errmsg *msg)
+{
+    struct wal_contents log = {0};
+    int err = ERR_NOTFOUND;
+
+    if (boot->store_copy.n > 0)
+        err = wal_read(boot->startup->wal_dir,
+                       &(struct wal_options){.tail_only = true}, &log, msg);
+    if (err == 0) {
+        err = complete_wal_dir(boot, &log, msg);
+        wal_contents_close(&log);
+    } else if (err != ERR_IO) {
+        err = 0;
+    }
+    return err < 0 ? err : standing_drop_identity(kv_dir, msg);
+}
+
 /* Removes the store's copy of the identity if the store's file is missing or
  * empty; LMDB creates a new store in both cases. Until a startup writes the
  * copy again, its absence shows that the store was lost. */
@@ -72,7 +109,7 @@ static int forget_lost_store(struct boot *boot, const char *kv_dir,
                        : errno == ENOENT;
 
     boot->new_store = is_lost || boot->store_copy.n == 0;
-    return is_lost ? standing_drop_identity(kv_dir, msg) : 0;
+    return is_lost ? drop_store_copy(boot, kv_dir, msg) : 0;
 }
 
 /* Opens the store. Before that, it imports a database that etcd has left, or
@@ -111,8 +148,7 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
 
 bool boot_log_is_empty(const struct boot *boot)
 {
-    return boot->log.entry_count == 0 && boot->log.snapshot.index == 0 &&
-           boot->log.hard_state.term == 0;
+    return contents_are_empty(&boot->log);
 }
 
 bool boot_has_data(const struct boot *boot)
@@ -188,18 +224,6 @@ static bool wal_lacks_applied_entry(const struct boot *boot,
                                       boot->applied_term, cause) < 0;
 }
 
-/* The directory id stands for all that the member has acknowledged, so an empty
- * or outdated WAL must not get it. */
-static int complete_wal_dir(const struct boot *boot, struct errmsg *msg)
-{
-    struct errmsg cause;
-
-    if (boot_log_is_empty(boot) || wal_lacks_applied_entry(boot, &cause))
-        return 0;
-    return standing_restore_identity(boot->startup->config,
-                                     boot->log.metadata.node_id, msg);
-}
-
 static int check_log_fits(struct boot *boot, struct errmsg *msg)
 {
     const struct startup *startup = boot->startup;
@@ -242,6 +266,7 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
         .tail_only = true,
         .keep = snapshotter_log_limits(startup->snapshotter),
     };
+    struct errmsg cause;
     bool exists;
     int err = wal_exists(startup->wal_dir, &exists, msg);
 
@@ -271,8 +296,9 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
         boot->identity.n = 0;
     if (err == 0)
         err = rejoin_load(startup->rejoin, boot->log.metadata.node_id, msg);
-    if (err == 0)
-        err = complete_wal_dir(boot, msg);
+    /* An outdated WAL must not get the directory id either. */
+    if (err == 0 && !wal_lacks_applied_entry(boot, &cause))
+        err = complete_wal_dir(boot, &boot->log, msg);
     if (err < 0)
         return err;
     err = inspect_identity(boot, msg);

@@ -41,16 +41,27 @@ func TestMovedWALSegmentsKeepTheMember(t *testing.T) {
 	}
 }
 
+// Each case leaves one of the two identity files.
 func TestMovedWALSegmentsWithLostStore(t *testing.T) {
 	t.Parallel()
-	cluster := harness.StartCluster(t, harness.Options{}, "", "", "")
-	s := cluster.Members[0]
-	put(t, s, "before")
-	s.Shutdown(t)
-	s.SetArgs("--wal-dir", transferSegments(t, "mv", defaultWAL(s)))
-	harness.Must(t, os.RemoveAll(filepath.Join(s.DataDir, "member/kv")))
-	harness.Must(t, s.Run())
-	requireKey(t, s, "before")
+	for name, lost := range map[string][]string{
+		"directory": {"member/kv"},
+		"file":      {"member/kv/data.mdb", "member/wal"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster := harness.StartCluster(t, harness.Options{}, "", "", "")
+			s := cluster.Members[0]
+			put(t, s, "before")
+			s.Shutdown(t)
+			s.SetArgs("--wal-dir", transferSegments(t, "mv", defaultWAL(s)))
+			for _, path := range lost {
+				harness.Must(t, os.RemoveAll(filepath.Join(s.DataDir, path)))
+			}
+			harness.Must(t, s.Run())
+			requireKey(t, s, "before")
+		})
+	}
 }
 
 func TestOutdatedWALSegmentsGetNoIdentity(t *testing.T) {
