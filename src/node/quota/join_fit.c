@@ -5,17 +5,13 @@
 
 #include "chorad/quota_fit.h"
 
-static bool quorum_needs_self(const struct quota *quota)
+static bool quorum_needs_self(const struct engine *engine)
 {
-    const struct peers *peers = quota->remote->peers;
-    const struct raft_ids *voters = &quota->engine->conf.voters;
-    uint64_t self = quota->domain->member_id;
-    size_t others = 0;
+    const struct raft_ids *voters = &engine->conf.voters;
 
-    for (size_t i = 0; i < voters->count; i++)
-        others += voters->ids[i] != self &&
-                  peers_active_since(peers, voters->ids[i]) != 0;
-    return raft_ids_has(voters, self) && others <= voters->count / 2;
+    return raft_ids_has(voters, engine->config.member_id) &&
+           engine_connected_since(engine, UINT64_MAX, true) - 1 <=
+               voters->count / 2;
 }
 
 bool quota_admit_joiner(struct quota *quota)
@@ -31,7 +27,7 @@ bool quota_admit_joiner(struct quota *quota)
     fit.store_bytes = store_size(domain->store).in_use;
     fit.from_chorad = !quota_is_beside_etcd(quota);
     fit.has_alarm = alarms_active(domain->alarms, ALARM_NOSPACE);
-    fit.in_quorum = quorum_needs_self(quota);
+    fit.in_quorum = quorum_needs_self(quota->engine);
     if (quota_fit_check(&fit, &msg) == 0)
         return true;
     engine_fail(quota->engine, "joining the cluster", msg.text);
