@@ -7,6 +7,7 @@
 #include "chorad/base/units.h"
 #include "chorad/base/url_compare.h"
 #include "chorad/client.h"
+#include "chorad/config.h"
 #include "rpc_auth.pb-c.h"
 
 #include <netdb.h>
@@ -111,21 +112,22 @@ static void add_move_endpoint(struct move *move, const char *address, int port)
 static void find_move_endpoints(struct move *move)
 {
     struct buf peers = {0};
-    char *rest;
+    struct config_member *members = NULL;
+    size_t count = 0;
 
     if (locality_of(move->old.address) != NOT_LOCAL)
         add_move_endpoint(move, move->old.address, move->old.port);
-    (void)managed_file_read(move->site.dir, MANAGED_PEERS, &peers, NULL);
-    rest = (char *)peers.data;
-    for (const char *item; (item = strsep(&rest, ",")) != NULL;) {
-        const char *equals = strchr(item, '=');
-        struct url url;
+    /* Without a usable file, only this member's own addresses are tried. */
+    if (managed_file_read(move->site.dir, MANAGED_PEERS, &peers, NULL) == 0)
+        (void)config_initial_parse((char *)peers.data, &members, &count, NULL);
+    for (size_t i = 0; i < count; i++) {
+        const struct url_list *urls = &members[i].peer_urls;
 
-        if (equals == NULL || url_parse(&url, equals + 1, NULL) < 0)
-            continue;
-        add_move_endpoint(move, url.host, url.port - MANAGED_PEER_PORT);
-        url_close(&url);
+        for (size_t k = 0; k < urls->n; k++)
+            add_move_endpoint(move, urls->items[k].host,
+                              urls->items[k].port - MANAGED_PEER_PORT);
     }
+    config_initial_free(members, count);
     add_move_endpoint(move, move->host.address, move->host.port);
     buf_close(&peers);
 }
