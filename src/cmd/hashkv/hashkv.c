@@ -72,51 +72,54 @@ static int hash_built(const char *dir, const char *snap_dir,
     return err;
 }
 
-/* Builds the temporary store in $TMPDIR or /tmp, because the snapshot may be on
- * a read-only disk. */
-static int hash_file(const struct options *options, struct mvcc_hash *out,
-                     struct errmsg *msg)
+static int hash_file(const struct options *options, const char *dir,
+                     struct mvcc_hash *out, struct errmsg *msg)
 {
-    char *dir = NULL;
     struct progress_meter meter;
     struct snapshot_info info;
     struct bbolt_file image;
     int err = bbolt_file_open(&image, options->args[0], msg);
 
-    if (err == 0)
-        err = tool_make_temp_dir("hashkv", &dir, msg);
     if (err == 0) {
         struct snapshot_build build = {image.file, dir, tool_report, &meter};
 
         tool_progress_meter(&meter, options->progress, "reading");
         err = snapshot_build(&build, &info, msg);
         progress_meter_end(&meter);
-        if (err == 0)
-            err = hash_built(dir, NULL, options, out, msg);
-        (void)file_remove_tree(dir, NULL);
     }
     bbolt_file_close(&image);
-    free(dir);
-    return err;
+    return err < 0 ? err : hash_built(dir, NULL, options, out, msg);
 }
 
-static int hash_database(const struct options *options, struct mvcc_hash *out,
-                         struct errmsg *msg)
+static int hash_database(const struct options *options, const char *dir,
+                         struct mvcc_hash *out, struct errmsg *msg)
 {
-    char *dir = NULL;
     struct database db;
     int err = database_open(&db, options->args[0], msg);
 
     if (err == 0)
-        err = tool_make_temp_dir("hashkv", &dir, msg);
-    if (err == 0)
         err = database_copy(&db, dir, options->progress, msg);
     if (err == 0)
         err = hash_built(dir, db.snap_dir, options, out, msg);
-    if (dir != NULL)
-        (void)file_remove_tree(dir, NULL);
-    free(dir);
     database_close(&db);
+    return err;
+}
+
+/* Builds a temporary store in $TMPDIR or /tmp, because the source may be on a read-only
+ * disk. */
+static int hash_copy(const struct options *options, struct mvcc_hash *out,
+                     struct errmsg *msg)
+{
+    char *dir = NULL;
+    int err = tool_make_temp_dir("hashkv", &dir, msg);
+
+    if (err == 0) {
+        err = database_is_meant(options->args[0])
+                  ? hash_database(options, dir, out, msg)
+                  : hash_file(options, dir, out, msg);
+        (void)file_remove_tree(dir, NULL);
+    }
+    free(dir);
     return err;
 }
 
@@ -151,9 +154,7 @@ int hashkv_run(const struct options *options)
     else if (access(data_path(options->args[0], DATA_STORE_FILE).text, W_OK) ==
              0)
         err = hash_dir(options, &hash, &msg);
-    else if (database_is_meant(options->args[0]))
-        err = hash_database(options, &hash, &msg);
     else
-        err = hash_file(options, &hash, &msg);
+        err = hash_copy(options, &hash, &msg);
     return err == 0 ? print_hash(&hash, options->write_out) : tool_fail(&msg);
 }
