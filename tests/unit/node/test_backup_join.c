@@ -54,12 +54,11 @@ static void put_segment(uint64_t first, uint64_t last)
     buf_close(&marks);
 }
 
-/* An unencrypted base at SHIPPED. */
-static void put_base(void)
+/* The base is not encrypted. */
+static void put_base(uint64_t index)
 {
     struct backup_envelope base = {.object = {BACKUP_BASE, .history = HISTORY,
-                                              .first = SHIPPED,
-                                              .last = SHIPPED}};
+                                              .first = index, .last = index}};
 
     assert_int_equal(objstore_put(store, backup_name_of(&base.object).text,
                                   bytes_of("", 0), NULL),
@@ -81,7 +80,7 @@ static bool needs_base_after_check(uint64_t last)
                           .checked = SHIPPED};
     struct errmsg msg = {""};
 
-    put_base();
+    put_base(SHIPPED);
     assert_int_equal(log_job_check(&job, &msg), 0);
     assert_int_equal(job.shipped, last);
     assert_true(job.must_audit);
@@ -146,14 +145,33 @@ static void former_leader_yields_to_a_base_with_other_keys(void **state)
     struct errmsg msg = {""};
 
     (void)state;
-    put_base();
+    put_base(SHIPPED);
     assert_int_equal(log_job_run(&job, &msg), ERR_STOPPED);
     assert_int_equal(job.shipped, SHIPPED - 2);
+}
+
+/* Retention has removed all segments, and the previous leader has failed after its newest base. */
+static void log_resumes_after_the_base_that_it_had_reached(void **state)
+{
+    const struct upload_settings settings = {.wal_dir = dir};
+    struct log_job job = {.settings = &settings,
+                          .objstore = store,
+                          .history = HISTORY,
+                          .commit = {30, 1}};
+    struct errmsg msg = {""};
+
+    (void)state;
+    put_base(SHIPPED);
+    put_base(20);
+    assert_int_equal(log_job_join(&job, &msg), 0);
+    assert_int_equal(job.shipped, SHIPPED);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            log_resumes_after_the_base_that_it_had_reached, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
             former_leader_yields_to_a_base_with_other_keys, set_up, tear_down),
         cmocka_unit_test_setup_teardown(overlapping_segment_is_compared, set_up,
