@@ -41,6 +41,13 @@ int admin_call(struct admin *admin, const char *method,
                const ProtobufCMessageDescriptor *type,
                ProtobufCMessage **response, struct errmsg *msg);
 
+/* The same for a method that etcd and older releases lack, with the endpoints of the
+ * configuration. ERR_UNSUPPORTED: none of them has it. */
+int admin_call_recent(struct admin *admin, const char *method,
+                      const ProtobufCMessage *request,
+                      const ProtobufCMessageDescriptor *type,
+                      ProtobufCMessage **response, struct errmsg *msg);
+
 /* ---- members ---- */
 
 /* Reads the membership linearizably, so it needs a quorum. */

@@ -218,6 +218,7 @@ struct doctor_space {
     struct doctor_prefix
         full[DOCTOR_FULL_LIMITS_MAX]; /* set by doctor_add_limit */
     size_t full_count;
+    bool is_denied; /* the collector's user may not read all keys */
     struct doctor_text error;
 };
 

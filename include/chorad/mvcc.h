@@ -139,6 +139,8 @@ bool mvcc_is_compacting(const struct mvcc *mvcc);
  * they are already expedited. The loop thread only. */
 void mvcc_expedite_compactions(struct mvcc *mvcc,
                                void (*done)(void *arg, int err), void *arg);
+/* Only ends the wait of those compactions for pins that they may overtake. Any thread. */
+void mvcc_overtake_pins(struct mvcc *mvcc);
 
 /* ---- pins: any thread ------------------------------------------------- */
 

@@ -100,6 +100,8 @@ bool space_limits_exist(struct space_limits *limits);
 struct space_put {
     struct bytes key;
     size_t value_len;
+    bool
+        keeps_value; /* ignore_value: the new record repeats the current value */
 };
 
 /* The state of one limit. */
@@ -112,13 +114,15 @@ struct space_limit {
 struct space_refusal {
     struct space_limit limit; /* its prefix points into a put's key */
     uint64_t added_bytes;
+    bool fits_without_history;
 };
 
 /* Checks puts that would be applied together, and sorts them. ERR_SPACE_LIMIT sets
  * `refusal`. */
 int space_limits_admit(struct space_limits *limits, struct space_put *puts,
                        size_t n, struct space_refusal *refusal);
-/* Counts and logs a refusal, and returns its text for the client. The caller frees it. */
+/* Counts and logs a refusal, and returns its text for the client, which the caller frees. If a
+ * compaction could free enough, it no longer waits for slow readers. */
 char *space_limits_report(struct space_limits *limits,
                           const struct space_refusal *refusal);
 

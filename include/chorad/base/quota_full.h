@@ -16,11 +16,11 @@ static inline uint64_t quota_full_bytes(uint64_t quota_bytes)
 
 /* Returns whether the history takes over a quarter of the space that the live keys leave.
  * Each is charged its share of the size in use, which includes the store's overhead.
- * Without a quota, the default one stands in. */
-static inline bool quota_is_crowded_by_history(double quota_bytes,
-                                               double in_use_bytes,
-                                               double live_bytes,
-                                               double history_bytes)
+ * Without a quota, the default one is used. */
+static inline bool quota_needs_compaction(double quota_bytes,
+                                          double in_use_bytes,
+                                          double live_bytes,
+                                          double history_bytes)
 {
     double history = history_bytes > 0 ? in_use_bytes * history_bytes /
                                              (live_bytes + history_bytes)

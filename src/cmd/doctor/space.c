@@ -49,7 +49,7 @@ static bool is_folder_row(const Chorad__UsageRow *row)
     return row->prefix.len > 0 && row->prefix.data[row->prefix.len - 1] == '/';
 }
 
-/* "/registry/" says little, so this opens the largest folder for as long as it has most of
+/* A folder such as "/registry/" names no application, so this opens the largest folder for as long as it has most of
  * the bytes, and one of its own folders has a good part of those. */
 static const Chorad__UsageResponse *open_largest(
     struct collector *c, struct probe *probe,
@@ -103,7 +103,9 @@ void probe_space(struct collector *c)
         err = ask_largest(c, p, (ProtobufCBinaryData){0}, rows, &all);
         if (err == ERR_UNSUPPORTED)
             continue;
-        if (err < 0)
+        if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
+            space->is_denied = true;
+        else if (err < 0)
             space->error = doctor_text_of(p->msg.text);
         else
             add_space(space, all, open_largest(c, p, all));

@@ -57,7 +57,7 @@ static void print_new_limit(struct admin *admin,
 
         (void)printf(" It uses %s%s.", used,
                      bytes >= change->limit_bytes
-                         ? ", so puts there are refused until it has room"
+                         ? ", so puts there are refused until it uses less"
                          : "");
         free(used);
     }

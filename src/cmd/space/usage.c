@@ -24,17 +24,22 @@ int space_ask_usage(struct admin *admin, struct bytes prefix,
     request.separator = (ProtobufCBinaryData){strlen(separator),
                                               (uint8_t *)(uintptr_t)separator};
     request.max_rows = max_rows;
-    err = admin_call(admin, "/chorad.Space/Usage", &request.base,
-                     &chorad__usage_response__descriptor, &response, msg);
+    err =
+        admin_call_recent(admin, "/chorad.Space/Usage", &request.base,
+                          &chorad__usage_response__descriptor, &response, msg);
     *out = (Chorad__UsageResponse *)response;
     if (err == ERR_UNSUPPORTED)
-        return err_set(msg, err,
-                       "the endpoint is etcd, its gRPC proxy, or chorad 0.3.0 "
-                       "or older; pass a newer member in --endpoints");
+        return err_set(
+            msg, err,
+            "every endpoint is etcd, its gRPC proxy, or chorad 0.3.0 "
+            "or older; pass a newer member in --endpoints");
     if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
         return err_wrap(msg, err,
                         "the command needs a user that may read the whole "
                         "prefix");
+    if (err == ERR_DEADLINE || err == ERR_TIMEOUT)
+        return err_wrap(
+            msg, err, "the cluster may have no quorum; run \"chorad doctor\"");
     if (err == 0 && !is_complete(*out))
         return err_set(msg, ERR_MALFORMED, "the response is incomplete");
     return err;

@@ -246,11 +246,9 @@ const struct command tool_commands[] = {
      doctor_run},
     {"space limit", "<prefix> <size>|none", 2, 2, F_CONNECTION | F_OWN_MEMBER,
      "limit the live and history bytes under a prefix",
-     "The size is a number of bytes, or has a unit, as in 100MB or 8GiB. A "
-     "put\n"
-     "that does not fit is refused, until a compaction or a higher limit "
-     "makes\n"
-     "room. Reads, deletes and other prefixes are not affected. With\n"
+     "The size is a number of bytes, or has a unit, as in 100MB or 8GiB.\n"
+     "A put that does not fit is refused, until a compaction frees space or\n"
+     "the limit is raised. Reads, deletes and other prefixes continue. With\n"
      "authentication, the user needs the root role. Exit status: 0 success,\n"
      "1 failure, 3 the limit is set, but some member may not enforce it.",
      space_limit_run},

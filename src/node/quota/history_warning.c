@@ -18,10 +18,10 @@ void quota_warn_of_history(struct quota *quota, uint64_t now_ns)
         !log_rate_is_due(&quota->history_check_ns, now_ns, HISTORY_CHECK_NS))
         return;
     usage = mvcc_total_usage(domain->mvcc);
-    if (!quota_is_crowded_by_history((double)domain->quota_bytes,
-                                     (double)store_size(domain->store).in_use,
-                                     (double)usage.live_bytes,
-                                     (double)usage.history_bytes))
+    if (!quota_needs_compaction((double)domain->quota_bytes,
+                                (double)store_size(domain->store).in_use,
+                                (double)usage.live_bytes,
+                                (double)usage.history_bytes))
         return;
     quota->history_check_ns = now_ns + HISTORY_WARNING_NS;
     log_warn(

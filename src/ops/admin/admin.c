@@ -5,8 +5,11 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define ENDPOINTS_MAX 64
+/* One endpoint may be a load balancer for this many members. */
+#define BALANCED_MEMBERS_MAX 7
 
 struct admin_connection {
     struct client *client;
@@ -51,18 +54,26 @@ int admin_connect(struct admin *admin, const char *endpoints,
     return 0;
 }
 
-int admin_connect_configured(struct admin *admin, struct errmsg *msg)
+/* The client prefers the first endpoint of a list, which here is the one at `first`. */
+static int connect_configured_from(struct admin *admin, size_t first,
+                                   struct errmsg *msg)
 {
     const struct client_config *config = admin->config.client;
     struct buf list = {0};
     int err;
 
     for (size_t i = 0; i < config->n_endpoints; i++)
-        buf_printf(&list, "%s,", config->endpoints[i]);
+        buf_printf(&list, "%s,",
+                   config->endpoints[(first + i) % config->n_endpoints]);
     buf_append(&list, "", 1);
     err = admin_connect(admin, (const char *)list.data, msg);
     buf_close(&list);
     return err;
+}
+
+int admin_connect_configured(struct admin *admin, struct errmsg *msg)
+{
+    return connect_configured_from(admin, 0, msg);
 }
 
 void admin_close(struct admin *admin)
@@ -100,6 +111,22 @@ int admin_call(struct admin *admin, const char *method,
                           response != NULL ? response : &ignored, msg);
 
     free(path);
+    return err;
+}
+
+int admin_call_recent(struct admin *admin, const char *method,
+                      const ProtobufCMessage *request,
+                      const ProtobufCMessageDescriptor *type,
+                      ProtobufCMessage **response, struct errmsg *msg)
+{
+    size_t tries = MAX(admin->config.client->n_endpoints, BALANCED_MEMBERS_MAX);
+    int err = admin_call(admin, method, request, type, response, msg);
+
+    for (size_t i = 1; i < tries && err == ERR_UNSUPPORTED; i++) {
+        err = connect_configured_from(admin, i, msg);
+        if (err == 0)
+            err = admin_call(admin, method, request, type, response, msg);
+    }
     return err;
 }
 

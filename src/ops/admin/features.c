@@ -91,6 +91,11 @@ int admin_check_feature(struct admin *admin, const char *feature,
 
     if (err < 0)
         return err;
+    /* etcd's gRPC proxy lists itself, without an ID, instead of the members. */
+    if (list->n_members == 0 || list->members[0]->id == 0)
+        return err_set(msg, ERR_UNSUPPORTED,
+                       "the endpoint is a gRPC proxy, which hides the members; "
+                       "run the command again with a member in --endpoints");
     verdicts = arena_alloc(&admin->arena, list->n_members * sizeof(*verdicts));
     for (size_t i = 0; i < list->n_members; i++)
         verdicts[i] = (struct admin_verdict){

@@ -13,9 +13,9 @@ static bool piles_up_history(const struct doctor_member *member)
 
     return facts[DOCTOR_COMPACTED] <= 0 && facts[DOCTOR_LIVE_BYTES] >= 0 &&
            facts[DOCTOR_HISTORY_BYTES] >= 0 && facts[DOCTOR_DB_IN_USE] >= 0 &&
-           quota_is_crowded_by_history(
-               facts[DOCTOR_QUOTA], facts[DOCTOR_DB_IN_USE],
-               facts[DOCTOR_LIVE_BYTES], facts[DOCTOR_HISTORY_BYTES]);
+           quota_needs_compaction(facts[DOCTOR_QUOTA], facts[DOCTOR_DB_IN_USE],
+                                  facts[DOCTOR_LIVE_BYTES],
+                                  facts[DOCTOR_HISTORY_BYTES]);
 }
 
 bool doctor_is_short_of_space(const struct doctor_cluster *cluster)
@@ -64,24 +64,24 @@ void rule_compaction(struct diagnosis *d)
     if (found == NULL)
         return;
     diagnosis_report(
-        d,
-        (struct finding){
-            DOCTOR_WARNING,
-            diagnosis_format(
-                d,
-                "The history has never been compacted. It takes %s beside %s "
-                "of live keys, and grows with every write.%s",
-                diagnosis_size(d, found->facts[DOCTOR_HISTORY_BYTES]),
-                diagnosis_size(d, found->facts[DOCTOR_LIVE_BYTES]),
-                prefixes_sentence(d)),
-            member_compacts_itself(d, found)
-                ? "The quota may be reached before the first automatic "
-                  "compaction. Shorten --auto-compaction-retention or raise "
-                  "the quota, on every member."
-                : "Decide how far back clients must read and watch, and set "
-                  "--auto-compaction-retention on every member, for example "
-                  "to 1h.",
-            NULL});
+        d, (struct finding){
+               DOCTOR_WARNING,
+               diagnosis_format(
+                   d,
+                   "The history has never been compacted. It takes %s, "
+                   "compared with %s "
+                   "of live keys, and grows with every write.%s",
+                   diagnosis_size(d, found->facts[DOCTOR_HISTORY_BYTES]),
+                   diagnosis_size(d, found->facts[DOCTOR_LIVE_BYTES]),
+                   prefixes_sentence(d)),
+               member_compacts_itself(d, found)
+                   ? "The quota may be reached before the first automatic "
+                     "compaction. Shorten --auto-compaction-retention or raise "
+                     "the quota, on every member."
+                   : "Decide how far back clients must read and watch, and set "
+                     "--auto-compaction-retention on every member, for example "
+                     "to 1h.",
+               NULL});
 }
 
 void doctor_add_limit(struct doctor_space *space,
@@ -96,6 +96,8 @@ void rule_space_limits(struct diagnosis *d)
 {
     const struct doctor_space *space = &d->cluster->space;
 
+    if (space->is_denied)
+        diagnosis_skip(d, "the user may not read all keys");
     if (space->error.text[0] != '\0')
         diagnosis_fail(d, space->error.text);
     for (size_t i = 0; i < space->full_count; i++)

@@ -42,7 +42,7 @@ static size_t rank_of_open_row(const struct space_folders *folders)
     return lo;
 }
 
-/* Ranks the open row. The row that drops out, if any, lends its buffer to the next one. */
+/* Ranks the open row. If a row drops out, the next row reuses its buffer. */
 static void end_open_row(struct space_folders *folders)
 {
     size_t at = rank_of_open_row(folders);

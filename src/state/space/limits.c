@@ -77,27 +77,47 @@ static uint64_t used_bytes(const struct space_limits *limits,
  * has applied, under all prefixes together, as many bytes as this one had free. */
 static int check_limit(const struct space_limits *limits,
                        struct limit_entry *entry, uint64_t bytes,
-                       uint64_t *used)
+                       struct mvcc_usage *usage)
 {
     uint64_t added = mvcc_added_bytes(limits->mvcc);
+    uint64_t used;
 
     if (added + bytes <= atomic_load(&entry->fits_until))
         return 0;
-    *used = used_bytes(limits, entry);
-    if (*used + bytes > entry->limit_bytes)
+    *usage = mvcc_usage(limits->mvcc, entry->prefix, entry->end);
+    used = mvcc_usage_bytes(*usage);
+    if (used + bytes > entry->limit_bytes)
         return ERR_SPACE_LIMIT;
-    atomic_store(&entry->fits_until, added + entry->limit_bytes - *used);
+    atomic_store(&entry->fits_until, added + entry->limit_bytes - used);
     return 0;
 }
 
+static uint64_t record_bytes(const struct space_limits *limits,
+                             const struct space_put *put)
+{
+    uint64_t bytes = put->key.len + put->value_len;
+
+    if (put->keeps_value) {
+        struct buf end = {0};
+
+        buf_append(&end, put->key.data, put->key.len);
+        buf_append(&end, "", 1);
+        bytes = mvcc_usage(limits->mvcc, put->key, bytes_of(end.data, end.len))
+                    .live_bytes;
+        buf_close(&end);
+    }
+    return bytes + RECORD_FIELDS_BYTES;
+}
+
 /* Returns the bytes of the leading puts that have the prefix. */
-static uint64_t bytes_under(const struct space_put *puts, size_t n,
+static uint64_t bytes_under(const struct space_limits *limits,
+                            const struct space_put *puts, size_t n,
                             struct bytes prefix)
 {
     uint64_t bytes = 0;
 
     for (size_t i = 0; i < n && bytes_has_prefix(puts[i].key, prefix); i++)
-        bytes += puts[i].key.len + puts[i].value_len + RECORD_FIELDS_BYTES;
+        bytes += record_bytes(limits, &puts[i]);
     return bytes;
 }
 
@@ -110,17 +130,18 @@ static int check_limits_from(const struct space_limits *limits,
     struct limit_entry *entry = limit_table_find(&limits->table, puts[i].key);
 
     for (; entry != NULL; entry = entry->parent) {
+        struct mvcc_usage usage = {0};
         uint64_t bytes;
-        uint64_t used = 0;
 
         if (i > 0 && bytes_has_prefix(puts[i - 1].key, entry->prefix))
             break;
-        bytes = bytes_under(puts + i, n - i, entry->prefix);
-        if (check_limit(limits, entry, bytes, &used) < 0) {
+        bytes = bytes_under(limits, puts + i, n - i, entry->prefix);
+        if (check_limit(limits, entry, bytes, &usage) < 0) {
             *refusal = (struct space_refusal){
                 {bytes_of(puts[i].key.data, entry->prefix.len),
-                 entry->limit_bytes, used},
-                bytes};
+                 entry->limit_bytes, mvcc_usage_bytes(usage)},
+                bytes,
+                usage.live_bytes + bytes <= entry->limit_bytes};
             return ERR_SPACE_LIMIT;
         }
     }
@@ -183,6 +204,8 @@ char *space_limits_report(struct space_limits *limits,
     if (entry != NULL && entry->prefix.len == limit->prefix.len)
         atomic_fetch_add(&entry->refusals, 1);
     pthread_rwlock_unlock(&limits->lock);
+    if (refusal->fits_without_history)
+        mvcc_overtake_pins(limits->mvcc);
     if (now_ns >= due_ns &&
         atomic_compare_exchange_strong(&limits->log_due_ns, &due_ns,
                                        now_ns + LOG_EVERY_NS))

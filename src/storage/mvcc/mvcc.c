@@ -34,6 +34,7 @@ static struct mvcc *new_mvcc(struct store *store,
     atomic_init(&mvcc->compacted, -1);
     atomic_init(&mvcc->finished, -1);
     atomic_init(&mvcc->expedited, -1);
+    atomic_init(&mvcc->overtaking, -1);
     atomic_init(&mvcc->epoch, 1);
     mvcc->checkpoint.revision = -1;
     if (mvcc->config.checkpoint_dir != NULL) {

@@ -96,6 +96,11 @@ struct pin_wait pin_begin_wait(const struct mvcc *mvcc, int64_t rev,
                              .is_urgent = is_urgent};
 }
 
+void mvcc_overtake_pins(struct mvcc *mvcc)
+{
+    atomic_store(&mvcc->overtaking, atomic_load(&mvcc->compacted));
+}
+
 /* Returns why the wait has to end, or NULL. */
 static const char *reached_bound(const struct mvcc *mvcc,
                                  const struct pin_wait *wait, uint64_t now_ns)
@@ -103,6 +108,8 @@ static const char *reached_bound(const struct mvcc *mvcc,
     if (store_size(mvcc->store).occupied >= wait->size_bytes ||
         wait->rev <= atomic_load(&mvcc->expedited))
         return "the database needs the space";
+    if (wait->rev <= atomic_load(&mvcc->overtaking))
+        return "a prefix at its limit needs the space";
     return now_ns - wait->began_ns >= mvcc->config.pin_wait_ns
                ? "the clients took too long"
                : NULL;

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -39,13 +40,15 @@ func TestLimit(t *testing.T) {
 	limit(t, s, "/jobs/", "1MB")
 	s.Etcdctl("role", "list").Expect(t, 0, "^space-limit:/jobs/=1000000\n$")
 
-	// A transaction needs room for one of its branches, and for all puts of that branch.
+	// A transaction needs space for one of its branches, and for all puts of that branch.
 	large := strings.Repeat("v", 600_000)
 	_, err = client.Txn(ctx(t)).Then(clientv3.OpPut("/jobs/a", large),
 		clientv3.OpTxn(nil, nil, []clientv3.Op{clientv3.OpPut("/jobs/b", large)})).Commit()
 	requireRefusal(t, "two puts in one branch", err)
 	_, err = client.Txn(ctx(t)).Then(clientv3.OpPut("/jobs/a", large)).Else(clientv3.OpPut("/jobs/b", large)).Commit()
 	harness.Must(t, err)
+	_, err = client.Put(ctx(t), "/jobs/a", "", clientv3.WithIgnoreValue())
+	requireRefusal(t, "a put that repeats the value", err)
 
 	harness.RequireText(t, fill(t, client, "/jobs/a", 10_000).Error(), `the prefix "/jobs/"`, "its limit of 1.0 MB")
 	fill(t, client, "/jobs/a", 0)
@@ -68,7 +71,7 @@ func TestLimit(t *testing.T) {
 		}
 	}
 	harness.RequireText(t, get(t, s, "/metrics"), `chorad_space_limit_bytes{prefix="/jobs/"} 1e+06`,
-		`chorad_space_used_bytes{prefix="/jobs/"} 9999`, `chorad_space_refused_writes_total{prefix="/jobs/"} 7`)
+		`chorad_space_used_bytes{prefix="/jobs/"} 9999`, `chorad_space_refused_writes_total{prefix="/jobs/"} 8`)
 	s.AwaitLog(t, "refusing writes under a prefix")
 	chorad(t, s, "doctor").Expect(t, 3, "WARNING space-limits: The prefix /jobs/ uses")
 	chorad(t, s, "space", "/jobs/a").Expect(t, 0, `1.0 MB .* 100%  /jobs/\n`)
@@ -94,6 +97,32 @@ func TestLimit(t *testing.T) {
 	mustPut(t, client, "/jobs/a", 900_000)
 	chorad(t, s, "space", "limit", "/jobs/", "none").Expect(t, 0, "is removed")
 	mustPut(t, client, "/jobs/a", 900_000)
+}
+
+// A watcher of another prefix that reads slowly makes a compaction wait for up to ten minutes.
+func TestLimitEndsTheWaitForWatchers(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{})
+	client := connect(t, s)
+	limit(t, s, "/jobs/", "1MB")
+	for range 400 {
+		mustPut(t, client, "/other", 100_000)
+	}
+	response, err := s.HTTP(0).Post(s.ClientURL+"/v3/watch", "application/json",
+		strings.NewReader(`{"create_request": {"key": "L290aGVy", "start_revision": 2}}`))
+	harness.Must(t, err)
+	defer func() { _ = response.Body.Close() }()
+	go func() {
+		for err := error(nil); err == nil; time.Sleep(100 * time.Millisecond) {
+			_, err = io.CopyN(io.Discard, response.Body, 30_000)
+		}
+	}()
+	fill(t, client, "/jobs/a", 100_000)
+	_, err = client.Compact(ctx(t), mustPut(t, client, "/other", 0))
+	harness.Must(t, err)
+	s.AwaitLog(t, "the compaction is waiting for readers")
+	harness.Await(t, "a put", func() bool { _, err := put(t, client, "/jobs/a", 100_000); return err == nil })
+	s.AwaitLog(t, "a prefix at its limit needs the space")
 }
 
 func TestLimitSurvives(t *testing.T) {
@@ -148,6 +177,8 @@ func TestLimitBesideEtcd(t *testing.T) {
 		})
 		result.Expect(t, 3, `bytes\)\.[^\n]*\nWarning: the member `+etcd.Name+" does not enforce the limit[^\n]*\n$")
 	}
+	harness.Run(t, harness.Chorad(t), "space", "--endpoints", etcd.ClientURL+","+own.ClientURL).Expect(t, 0, "/jobs/")
+	chorad(t, etcd, "space").Expect(t, 1, "every endpoint is etcd")
 	// Every member applies a write that etcd has admitted.
 	revision := mustPut(t, connect(t, etcd), "/jobs/a", 20_000)
 	response, err := connect(t, own).Get(ctx(t), "/jobs/a")
@@ -178,6 +209,9 @@ func TestPermissions(t *testing.T) {
 	}
 	if out := chorad(t, s, "space", "/app/", "--user", "app:secret").Expect(t, 0, "/app/key"); strings.Contains(out, "hidden") {
 		t.Errorf("another prefix is disclosed:\n%s", out)
+	}
+	if out := chorad(t, s, "doctor", "--user", "app:secret").Stdout; strings.Contains(out, "space-limits: etcdserver") {
+		t.Errorf("the doctor fails a check that only needs a permission:\n%s", out)
 	}
 	s.Etcdctl("--user", "app:secret", "put", "/app/key", "v").Expect(t, 1, "space limit exceeded")
 	s.Etcdctl("--user", "root:secret", "put", "/app/key", "v").Expect(t, 1, "space limit exceeded")

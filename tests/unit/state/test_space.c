@@ -135,7 +135,7 @@ static const char *refuser(struct space_put *puts, size_t n)
 
 static const char *refuser_of(const char *key, size_t value_len)
 {
-    return refuser(&(struct space_put){text(key), value_len}, 1);
+    return refuser(&(struct space_put){text(key), value_len, false}, 1);
 }
 
 static void every_limit_of_a_key_applies(void **state)
@@ -163,11 +163,11 @@ static void every_limit_of_a_key_applies(void **state)
 
 static void the_puts_of_a_transaction_count_together(void **state)
 {
-    struct space_put puts[] = {{text("/a/c/1"), 2000},
-                               {text("/b"), 99999},
-                               {text("/a/b/1"), 600},
-                               {text("/a/1"), 2000},
-                               {text("/a/d"), 2000}};
+    struct space_put puts[] = {{text("/a/c/1"), 2000, false},
+                               {text("/b"), 99999, false},
+                               {text("/a/b/1"), 600, false},
+                               {text("/a/1"), 2000, false},
+                               {text("/a/d"), 2000, false}};
 
     (void)state;
     add_role("space-limit:/a/=5000");
