@@ -148,6 +148,8 @@ struct peers_config {
     /* Optional. Returns whether a removed member with that `identity` must record its
      * removal for good, which takes more than `admit` requires. */
     bool (*is_related)(void *arg, const char *identity);
+    /* Optional. Returns false to ignore that member `by` has refused this one as removed. */
+    bool (*accepts_refusal)(void *arg, uint64_t by);
     /* Called at most once, when a peer reports that this member was permanently
      * removed. */
     void (*removed)(void *arg);

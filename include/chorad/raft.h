@@ -504,6 +504,13 @@ void raft_step_down(struct raft *raft);
 /* Reports that a peer has refused this member as removed. With async_storage, one of an even
  * number of voters applies its own removal only after this call. */
 void raft_report_removed(struct raft *raft);
+/* Returns whether the log has such a removal, which has not been reported yet. */
+enum raft_own_removal {
+    RAFT_NO_OWN_REMOVAL,
+    RAFT_OWN_REMOVAL_APPENDED,
+    RAFT_OWN_REMOVAL_COMMITTED
+};
+enum raft_own_removal raft_own_removal(const struct raft *raft);
 /* Reports that sending to the peer failed. The leader returns to probing it. */
 void raft_report_unreachable(struct raft *raft, uint64_t id);
 /* Makes the leader's next quorum check count the peer, as if it had responded. Unsafe with

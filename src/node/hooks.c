@@ -212,6 +212,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
     node_check_listener(node);
     remote_check_forwards(&node->members.remote, now_ns);
     members_check_quorum(&node->members, now_ns);
+    members_check_own_removal(&node->members);
     rejoin_check(&node->rejoin);
     members_check_versions(&node->members, now_ns);
     maintenance_check(&node->maintenance, now_ns);

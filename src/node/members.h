@@ -40,6 +40,8 @@ struct members {
     struct heard_member heard[IDENTITY_MEMBERS_MAX]; /* silence.c */
     size_t heard_count;
     bool url_unregistered; /* advertised.c */
+    /* own_removal.c: how long it has had a leader, but no connection of its own to a voter. */
+    uint64_t undialed_ms;
 
     uint64_t leader_seen_ns;
     uint64_t quorum_log_ns;   /* when a lost quorum may be logged again */
@@ -76,6 +78,13 @@ void members_apply_attributes(struct members *members, uint64_t index);
 void members_changed(struct members *members);
 /* Call after the transport has closed. */
 void members_close(struct members *members);
+
+/* ---- own_removal.c ---- */
+
+/* Call on every tick. */
+void members_check_own_removal(struct members *members);
+/* Returns whether this member stops if the member `by` refuses it as removed. */
+bool members_accepts_refusal(const struct members *members, uint64_t by);
 
 /* ---- silence.c ---- */
 

@@ -52,7 +52,9 @@ const char *peers_receive(struct peers *peers, uint64_t sender,
 
 void peers_notify_removed(struct peers *peers, uint64_t by, bool verified)
 {
-    if (peers->closing)
+    if (peers->closing ||
+        (peers->config.accepts_refusal != NULL &&
+         !peers->config.accepts_refusal(peers->config.arg, by)))
         return;
     if (!peers->notified_removed) {
         peers->notified_removed = true;

@@ -128,6 +128,13 @@ static bool on_asked_if_removed(void *arg, uint64_t id)
     return remote_is_removed(&api->members->remote, id);
 }
 
+static bool on_refused(void *arg, uint64_t by)
+{
+    const struct peer_api *api = arg;
+
+    return members_accepts_refusal(api->members, by);
+}
+
 /* A peer reports that this member was removed. The entry with the removal may
  * never reach this member, or may have waited for this report. */
 static void on_self_removed(void *arg)
@@ -206,6 +213,7 @@ void peer_api_serve(struct peer_api *api, struct peers_config *config)
     config->is_related = on_asked_if_related;
     config->is_removed = on_asked_if_removed;
     config->is_revoked = on_asked_if_revoked;
+    config->accepts_refusal = on_refused;
     config->removed = on_self_removed;
     config->removal_verified = on_removal_verified;
     config->arg = api;

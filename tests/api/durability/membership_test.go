@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -176,5 +177,42 @@ func TestOwnRemovalSurvivesKillOfTheOtherMembers(t *testing.T) {
 				harness.Await(t, "a put", func() bool { return remaining[0].Etcdctl("put", "key", "value").Code == 0 })
 			})
 		}
+	}
+}
+
+// The learner is the first to refuse the removed leader, but cannot pass the commit on.
+func TestOwnRemovalWaitsForAVoter(t *testing.T) {
+	t.Parallel()
+	c, links := startVoters(t, 2)
+	asked := pick(t, c.Members, true)
+	other := connect(t, c.Others(asked.server)[0])
+	learner := c.Join(harness.Chorad(t))
+	_, err := asked.MemberAddAsLearner(patient(t), []string{learner.PeerURL})
+	harness.Must(t, err)
+	harness.Must(t, learner.Launch())
+	learner.AwaitLog(t, "published local member")
+	defer links.Throttle(other.server, other.id, 300)()
+	_, err = asked.MemberRemove(patient(t), asked.id)
+	harness.Must(t, err)
+	c.Kill()
+
+	harness.Must(t, other.server.Launch())
+	harness.Await(t, "a put", func() bool { return other.server.Etcdctl("put", "key", "value").Code == 0 })
+}
+
+// The cluster works over the connections that the other member opens, but no refusal can arrive.
+func TestOwnRemovalWithAWrongPeerURL(t *testing.T) {
+	t.Parallel()
+	for _, asksLeader := range []bool{true, false} {
+		t.Run(fmt.Sprint("leader ", asksLeader), func(t *testing.T) {
+			t.Parallel()
+			p := startPair(t, asksLeader)
+			_, err := p.other.MemberUpdate(patient(t), p.other.id, []string{"http://" + harness.FreeAddress(t)})
+			harness.Must(t, err)
+			time.Sleep(5 * time.Second)
+			_, err = p.asked.MemberRemove(patient(t), p.asked.id)
+			harness.Must(t, err)
+			p.asked.server.AwaitLog(t, "its data-dir cannot be used in that cluster again")
+		})
 	}
 }

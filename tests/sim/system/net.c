@@ -386,7 +386,10 @@ static void tell_removed(void *arg)
     struct report *report = arg;
     struct peers *peers = report->peers;
 
-    if (!peers->closed) {
+    if (!peers->closed && peers->config.accepts_refusal != NULL &&
+        !peers->config.accepts_refusal(peers->config.arg, report->id)) {
+        peers->notified_removed = false;
+    } else if (!peers->closed) {
         peers->config.removed(peers->config.arg);
         peers->life->told_removed = peers->life->up;
         if (report->verified && peers->config.removal_verified != NULL)
