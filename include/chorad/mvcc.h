@@ -139,15 +139,16 @@ bool mvcc_is_compacting(const struct mvcc *mvcc);
  * they are already expedited. The loop thread only. */
 void mvcc_expedite_compactions(struct mvcc *mvcc,
                                void (*done)(void *arg, int err), void *arg);
-/* Only ends the wait of those compactions for pins that they may overtake. Any thread. */
-void mvcc_overtake_pins(struct mvcc *mvcc);
+/* Only ends the wait of those compactions for the pins of watchers. Any thread. */
+void mvcc_overtake_watchers(struct mvcc *mvcc);
 
 /* ---- pins: any thread ------------------------------------------------- */
 
 struct mvcc_pin;
 
 enum mvcc_pin_holder {
-    MVCC_PIN_CLIENT, /* its progress depends on a client */
+    MVCC_PIN_CLIENT,  /* its progress depends on a client */
+    MVCC_PIN_WATCHER, /* the same, for a client that etcd would not wait for */
     MVCC_PIN_MEMBER,
 };
 

@@ -122,7 +122,7 @@ struct space_refusal {
 int space_limits_admit(struct space_limits *limits, struct space_put *puts,
                        size_t n, struct space_refusal *refusal);
 /* Counts and logs a refusal, and returns its text for the client, which the caller frees. If a
- * compaction could free enough, it no longer waits for slow readers. */
+ * compaction could free enough, it no longer waits for slow watchers. */
 char *space_limits_report(struct space_limits *limits,
                           const struct space_refusal *refusal);
 

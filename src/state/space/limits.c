@@ -205,7 +205,7 @@ char *space_limits_report(struct space_limits *limits,
         atomic_fetch_add(&entry->refusals, 1);
     pthread_rwlock_unlock(&limits->lock);
     if (refusal->fits_without_history)
-        mvcc_overtake_pins(limits->mvcc);
+        mvcc_overtake_watchers(limits->mvcc);
     if (now_ns >= due_ns &&
         atomic_compare_exchange_strong(&limits->log_due_ns, &due_ns,
                                        now_ns + LOG_EVERY_NS))

@@ -75,7 +75,7 @@ struct mvcc {
     _Atomic int64_t finished;
     /* mvcc_expedite_compactions applies up to this revision. */
     _Atomic int64_t expedited;
-    _Atomic int64_t overtaking; /* the same for mvcc_overtake_pins */
+    _Atomic int64_t overtaking; /* the same for mvcc_overtake_watchers */
     atomic_bool compaction_failed;
     int64_t scheduled; /* the last scheduled compaction, at open; -1: none */
     /* The number of mvcc_swap calls. */

@@ -30,7 +30,8 @@ struct mvcc_pin *mvcc_pin(struct mvcc *mvcc, int64_t rev,
 {
     struct mvcc_pin *pin = mem_zalloc(sizeof(*pin));
 
-    pin->may_stall = holder == MVCC_PIN_CLIENT;
+    pin->may_stall = holder != MVCC_PIN_MEMBER;
+    pin->is_watcher = holder == MVCC_PIN_WATCHER;
     mvcc_pin_progress(pin);
     pthread_mutex_lock(&mvcc->pin_lock);
     add_pin(mvcc, pin, rev);
@@ -96,7 +97,7 @@ struct pin_wait pin_begin_wait(const struct mvcc *mvcc, int64_t rev,
                              .is_urgent = is_urgent};
 }
 
-void mvcc_overtake_pins(struct mvcc *mvcc)
+void mvcc_overtake_watchers(struct mvcc *mvcc)
 {
     atomic_store(&mvcc->overtaking, atomic_load(&mvcc->compacted));
 }
@@ -108,8 +109,6 @@ static const char *reached_bound(const struct mvcc *mvcc,
     if (store_size(mvcc->store).occupied >= wait->size_bytes ||
         wait->rev <= atomic_load(&mvcc->expedited))
         return "the database needs the space";
-    if (wait->rev <= atomic_load(&mvcc->overtaking))
-        return "a prefix at its limit needs the space";
     return now_ns - wait->began_ns >= mvcc->config.pin_wait_ns
                ? "the clients took too long"
                : NULL;
@@ -140,6 +139,7 @@ bool pin_try_prune(struct mvcc *mvcc, struct pin_wait *wait)
     uint64_t now_ns = clock_mono_ns();
     uint64_t stall_ns = allowed_stall_ns(mvcc, wait);
     const char *bound = reached_bound(mvcc, wait, now_ns);
+    bool skips_watchers = wait->rev <= atomic_load(&mvcc->overtaking);
     uint64_t overtaken = 0;
     bool waits = false;
 
@@ -152,7 +152,8 @@ bool pin_try_prune(struct mvcc *mvcc, struct pin_wait *wait)
 
         if (pin->rev >= wait->rev)
             continue;
-        waits = pin->strict || (bound == NULL && !has_stalled);
+        waits = pin->strict || (bound == NULL && !has_stalled &&
+                                !(skips_watchers && pin->is_watcher));
         overtaken += pin->may_stall && pin->rev >= atomic_load(&mvcc->pruned);
     }
     if (!waits && atomic_load(&mvcc->pruned) < wait->rev)
@@ -162,6 +163,8 @@ bool pin_try_prune(struct mvcc *mvcc, struct pin_wait *wait)
         log_wait(wait, now_ns);
     } else if (overtaken > 0) {
         MARK_RARE("mvcc: compaction overtakes a pin");
+        if (bound == NULL && skips_watchers)
+            bound = "a prefix at its limit needs the space";
         log_warn("compacting revisions that slow clients are still reading",
                  LOG_I64("revision", wait->rev), LOG_U64("readers", overtaken),
                  LOG_STR("reason",

@@ -10,6 +10,7 @@ struct mvcc_pin {
     int64_t rev;
     bool strict; /* no bound applies */
     bool may_stall;
+    bool is_watcher;
     _Atomic uint64_t progress_ns;
 };
 

@@ -85,6 +85,19 @@ static void test_only_a_client_can_stall(void **state)
     assert_overtaken(kv, client, &wait);
 }
 
+static void test_a_limit_overtakes_only_watchers(void **state)
+{
+    struct kv *kv = *state;
+    struct kv_wait wait = KV_WAIT_INIT;
+    struct mvcc_pin *reader = compact_pinned(kv, MVCC_PIN_CLIENT, &wait);
+    struct mvcc_pin *watcher = mvcc_pin(kv->mvcc, 2, MVCC_PIN_WATCHER);
+
+    mvcc_overtake_watchers(kv->mvcc);
+    assert_compaction_waits(kv);
+    mvcc_unpin(reader);
+    assert_overtaken(kv, watcher, &wait);
+}
+
 static void test_wait_is_bounded(void **state)
 {
     struct kv *kv = *state;
@@ -174,6 +187,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         KV_TEST(test_hash_does_not_depend_on_pins),
         KV_TEST(test_only_a_client_can_stall),
+        KV_TEST(test_a_limit_overtakes_only_watchers),
         KV_TEST(test_wait_is_bounded),
         KV_TEST(test_growth_is_bounded),
         KV_TEST(test_no_wait_near_the_quota),

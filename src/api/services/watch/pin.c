@@ -44,7 +44,7 @@ static void update_pin(struct watch_pin *p)
         if (!p->has_stream)
             free(p);
     } else if (p->pin == NULL) {
-        p->pin = mvcc_pin(p->mvcc, rev, MVCC_PIN_CLIENT);
+        p->pin = mvcc_pin(p->mvcc, rev, MVCC_PIN_WATCHER);
     } else {
         mvcc_pin_move(p->pin, rev);
     }
