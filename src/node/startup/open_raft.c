@@ -101,8 +101,12 @@ static int load_member(struct boot *boot, enum startup_action action,
     if (action == ACTION_REJOIN)
         err = rejoin_activate(startup->rejoin, id, msg);
     /* A lost store is rebuilt from the WAL, so no store shows whether the WAL
-     * has lost its tail. */
-    if (err == 0 && boot->new_store && startup_is(&boot->facts, WAL_SOUND))
+     * has lost its tail. That may have left only the founders' entries, although
+     * the identity has a history. */
+    if (err == 0 && boot->new_store &&
+        (startup_is(&boot->facts, WAL_SOUND) ||
+         (boot->identity.history != 0 &&
+          standing_wal_names_only_founders(&boot->log))))
         err = standing_mark_wal_unchecked(startup->wal_dir, id, msg);
     if (err == 0)
         err =

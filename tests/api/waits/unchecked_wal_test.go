@@ -103,6 +103,29 @@ func TestUncheckedWALDoesNotVoteWithRebuiltStore(t *testing.T) {
 	}
 }
 
+// Only the identity shows that this member has ever had a leader.
+func TestUncheckedWALWithOnlyTheFounders(t *testing.T) {
+	t.Parallel()
+	cluster := harness.NewCluster(t, harness.Options{}, "", "", "")
+	second := cluster.Members[1]
+	launch(t, second)
+	second.AwaitLog(t, "is starting a new election")
+	second.Kill()
+	segments, err := filepath.Glob(filepath.Join(second.DataDir, "member/wal/*.wal"))
+	harness.Must(t, err)
+	founders, err := os.ReadFile(segments[0])
+	harness.Must(t, err)
+	harness.Must(t, cluster.Run())
+	harness.Await(t, "the history ID", func() bool { return identityHas(t, second, "history=[0-9a-f]{8}") })
+
+	sound, damaged, stale := loseTailAndStore(t, cluster)
+	harness.Must(t, os.WriteFile(segments[0], founders, 0o600))
+	harness.Must(t, os.RemoveAll(filepath.Join(damaged.DataDir, "member/kv")))
+	launch(t, stale, damaged)
+	requireNoQuorum(t, stale)
+	requireVotesAgain(t, sound, damaged, stale)
+}
+
 // The first startup creates a new store, and then fails on a damaged identity file.
 func TestLostStoreOutlastsFailedStartup(t *testing.T) {
 	t.Parallel()
