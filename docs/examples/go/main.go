@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,7 @@ const (
 )
 
 func main() {
+	folder := flag.String("credentials", "", "folder from chorad app add; the other flags override it")
 	endpoints := flag.String("endpoints", "localhost:2379", "HOST:PORT of each member, with commas")
 	ca := flag.String("cacert", "", "CA certificate; turns on TLS")
 	cert := flag.String("cert", "", "client certificate")
@@ -37,6 +39,21 @@ func main() {
 	flag.Parse()
 	if flag.NArg() != 1 {
 		log.Fatal("usage: agent [FLAGS] NAMESPACE")
+	}
+	password := os.Getenv("REGISTRY_PASSWORD")
+	if *folder != "" {
+		file := func(name string) string { return filepath.Join(*folder, name) }
+		*endpoints = readLine(file("endpoints"))
+		if exists(file("ca.pem")) {
+			*ca = file("ca.pem")
+		}
+		if exists(file("client.pem")) {
+			*cert, *key = file("client.pem"), file("client.key")
+		}
+		if exists(file("password")) {
+			*user, password = readLine(file("user")), readLine(file("password"))
+		}
+		flag.Parse() // The other flags override the folder.
 	}
 	if *ca == "" && (*cert != "" || *key != "") {
 		log.Fatal("--cert and --key need --cacert")
@@ -49,7 +66,7 @@ func main() {
 		DialKeepAliveTime:    10 * time.Second,
 		DialKeepAliveTimeout: timeout,
 		Username:             *user,
-		Password:             os.Getenv("REGISTRY_PASSWORD"),
+		Password:             password,
 	}
 	var err error
 	if *ca != "" {
@@ -68,6 +85,19 @@ func main() {
 
 	go stayRegistered(client, namespace, *ttl)
 	retry("watch", func() error { return follow(client) })
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, os.ErrNotExist)
+}
+
+func readLine(path string) string {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		log.Fatal(err)
+	}
+	return strings.TrimRight(string(text), "\r\n")
 }
 
 // retry repeats a task until it succeeds. A failed write may have been applied, so

@@ -12,6 +12,7 @@ from collections import deque
 from collections.abc import Callable
 from datetime import datetime, timezone
 from functools import partial
+from pathlib import Path
 from typing import TypeVar
 
 import etcd3  # type: ignore[import]
@@ -38,7 +39,7 @@ def connect(args: argparse.Namespace, endpoint: str) -> Etcd3Client:
     host, _, port = endpoint.rpartition(":")
     client = etcd3.client(
         host, port, ca_cert=args.cacert, cert_cert=args.cert, cert_key=args.key,
-        user=args.user, password=os.environ["REGISTRY_PASSWORD"] if args.user else None,
+        user=args.user, password=args.password if args.user else None,
         timeout=TIMEOUT_SECONDS, grpc_options=GRPC_OPTIONS)
     # gRPC refuses these without TLS. etcd3 also sends the token in client.metadata.
     client.call_credentials = None
@@ -176,8 +177,26 @@ def changed(view: dict[bytes, bytes], revision: int) -> None:
     print(json.dumps({"revision": revision, "keys": keys}), flush=True)
 
 
+def read_credentials(folder: Path) -> dict[str, str]:
+    """Returns the settings in a folder from `chorad app add`."""
+    def line(name: str) -> str:
+        return (folder / name).read_text(encoding="utf-8").rstrip("\n")
+
+    urls = line("endpoints")
+    settings = {"endpoints": re.sub("https?://", "", urls)}
+    if "https://" in urls:  # If ca.pem is missing, fail instead of connecting without TLS.
+        settings.update(cacert=str(folder / "ca.pem"))
+    if (folder / "client.pem").exists():
+        settings.update(cert=str(folder / "client.pem"), key=str(folder / "client.key"))
+    if (folder / "password").exists():
+        settings.update(user=line("user"), password=line("password"))
+    return settings
+
+
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--credentials", type=Path,
+                        help="folder from chorad app add; the other flags override it")
     parser.add_argument("--endpoints", default="localhost:2379",
                         help="HOST:PORT of each member, with commas")
     parser.add_argument("--cacert", help="CA certificate; turns on TLS")
@@ -187,12 +206,18 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--ttl", type=int, default=30,
                         help="seconds until a dead agent's health key disappears")
     parser.add_argument("namespace")
+    parser.set_defaults(password=os.environ.get("REGISTRY_PASSWORD"))
+    if folder := parser.parse_args().credentials:
+        try:
+            parser.set_defaults(**read_credentials(folder))
+        except OSError as error:
+            parser.error(str(error))
     args = parser.parse_args()
     if not all(re.fullmatch(r"[^/]+:\d+", endpoint) for endpoint in args.endpoints.split(",")):
         parser.error("each endpoint must be HOST:PORT")
     if (args.cert or args.key) and not args.cacert:
         parser.error("--cert and --key need --cacert")
-    if args.user and "REGISTRY_PASSWORD" not in os.environ:
+    if args.user and args.password is None:
         parser.error("--user needs REGISTRY_PASSWORD in the environment")
     return args
 

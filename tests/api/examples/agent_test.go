@@ -33,6 +33,18 @@ func TestExamples(t *testing.T) {
 		t.Parallel()
 		testFaults(t, all)
 	})
+	t.Run("credentials with TLS", func(t *testing.T) {
+		t.Parallel()
+		testManagedCredentials(t, all)
+	})
+	t.Run("credentials without TLS", func(t *testing.T) {
+		t.Parallel()
+		testPlainCredentials(t, all)
+	})
+	t.Run("incomplete credentials", func(t *testing.T) {
+		t.Parallel()
+		testIncompleteCredentials(t, all)
+	})
 	t.Run("faulty writer", func(t *testing.T) {
 		t.Parallel()
 		testFaultyWriter(t, all)
