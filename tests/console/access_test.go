@@ -107,7 +107,7 @@ func TestTokenEnds(t *testing.T) {
 	m.token = ""
 	m.kill()
 	m.again()
-	u.see("Authentication is required")
+	u.see("Authentication is required. Unsaved edits are kept.")
 	u.until(`document.querySelector(".CodeMirror").innerText.includes("written for long")`)
 	login(u, "root", "root")
 	u.click("Review")

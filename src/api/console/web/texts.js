@@ -133,7 +133,7 @@ export const texts = {
   },
   login: {
     title: "Log in", name: "Name", password: "Password", go: "Log in",
-    why: "Authentication is required. Unsaved edits are kept.",
+    why: "Authentication is required.", kept: "Unsaved edits are kept.",
     wait: (/** @type {number} */ seconds) => `Too many failed logins. Retrying in ${seconds} s.`,
   },
   keys: {

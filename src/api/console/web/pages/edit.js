@@ -12,7 +12,10 @@ import { texts } from "../texts.js";
  *   base: KeyValue | null}} Draft
  */
 
-const slot = (/** @type {string} */ key) => "chorad.draft." + btoa(key);
+const DRAFT = "chorad.draft.";
+const slot = (/** @type {string} */ key) => DRAFT + btoa(key);
+
+export const hasDrafts = () => Object.keys(sessionStorage).some((name) => name.startsWith(DRAFT));
 
 /** @param {string} key "" for one that is to be created @returns {Draft | null} */
 export function kept(key) {

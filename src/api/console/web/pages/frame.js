@@ -24,8 +24,8 @@ const RAIL = /** @type {const} */ (["keys", "search", "changes", "leases", "acce
 const LOOK_EVERY = 5000;
 const LOOK_FOR_LEADER = 1000;
 
-/** What the frame knows of the member. */
-const state = { reached: true, wait: 1, next: 0, wantsLogin: false, alarms: /** @type {string[]} */ ([]) };
+/** What the frame knows of the member. `admitted`: the user has had access since the page was loaded. */
+const state = { reached: true, wait: 1, next: 0, wantsLogin: false, admitted: false, alarms: /** @type {string[]} */ ([]) };
 
 const Loading = { view: () => m(".empty.dim", texts.loading) };
 
@@ -125,10 +125,16 @@ export const Frame = {
   view: () => {
     const page = pageOf(place.page);
     document.title = `${place.params.key ? show(place.params.key.split("/").at(-1)) + " · " : ""}${texts.pages[place.page] ?? place.page} · ${session.name ? session.name + " · " : ""}${texts.frame.product}`;
+    state.admitted ||= session.known && (!session.auth || session.user !== "");
+    // Before the first login, the page has only errors to show. Later, it may hold unsaved work.
+    const blank = state.wantsLogin && !state.admitted;
     return m(".frame", { class: state.reached ? "" : "offline" }, [
       m("button.skip", { onclick: skipToContent }, texts.frame.skip),
       m(Rail), m(Top, { reached: state.reached }), m(Told),
-      m("main.page[tabindex=-1]", page ? m(page) : m(".empty", texts.frame.notFound)),
+      m(
+        "main.page[tabindex=-1]", { class: state.wantsLogin ? "awaiting-login" : "" },
+        !blank && (page ? m(page) : m(".empty", texts.frame.notFound)),
+      ),
       m(Asked), state.wantsLogin && m(Login, { ondone: () => {
         state.wantsLogin = false;
         pollMembers();

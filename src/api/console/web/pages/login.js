@@ -3,6 +3,7 @@ import m from "mithril";
 import { Failure } from "../core/api.js";
 import { login } from "../core/session.js";
 import { Dialog } from "../parts/dialog.js";
+import { hasDrafts } from "./edit.js";
 import { texts } from "../texts.js";
 
 /** attrs: ondone */
@@ -40,7 +41,7 @@ export function Login() {
       title: texts.login.title, size: "small", locked: true, onclose: () => {},
     },
       m("form.fields", { onsubmit: (/** @type {Event} */ event) => submit(event, attrs) }, [
-        m("p.dim", texts.login.why),
+        m("p.dim", [texts.login.why, hasDrafts() && [" ", texts.login.kept]]),
         m("label.field", [m("span", texts.login.name), m("input", {
           name: "username", autocomplete: "username", value: name, spellcheck: false, autocapitalize: "none",
           oninput: (/** @type {any} */ event) => { name = event.target.value; },
