@@ -46,3 +46,5 @@ func TestJSONValues(t *testing.T) { runModel(t, "model_json.js") }
 func TestChartSmoothing(t *testing.T) { runModel(t, "model_charts.js") }
 
 func TestTableColumns(t *testing.T) { runModel(t, "model_table.js") }
+
+func TestCertificateRecords(t *testing.T) { runModel(t, "model_applications.js") }

@@ -155,7 +155,7 @@ func TestKeyboardReach(t *testing.T) {
 		m.call("/v3/auth/role/grant", object{"name": name, "perm": object{"key": encode("/r/")}})
 		m.call("/v3/auth/user/add", object{"name": name, "options": object{"no_password": true}})
 	}
-	for page, rows := range map[string]int{"leases": 2, "access": 4} {
+	for page, rows := range map[string]int{"leases": 2, "access": 6} {
 		u.to("#/" + page)
 		u.until(fmt.Sprintf(`document.querySelectorAll("tbody tr").length === %d`, rows))
 		u.distinctButtons()

@@ -1,5 +1,6 @@
 /* Runs the checks of `chorad doctor` on the members' status, and adds the
- * findings to the response of the `cluster` endpoint. */
+ * findings, and whether the cluster is managed, to the response of the
+ * `cluster` endpoint. */
 #include "census.h"
 
 #include "chorad/base/clock.h"
@@ -79,6 +80,7 @@ void census_add_findings(struct job *job, const struct census *census)
         cluster->nospace_alarm |= census->alarms[i].type == ALARM_NOSPACE;
         cluster->corrupt_alarm |= census->alarms[i].type == ALARM_CORRUPT;
     }
+    json_out_true(job->response, "managed", doctor_is_managed(cluster));
     (void)doctor_diagnose(cluster, json_out_object(job->response, "doctor"));
     free(cluster);
 }

@@ -7,8 +7,8 @@ import { again } from "./shortcuts.js";
  * @typedef {{server: string, version: string, chorad: string, cluster: string, member: string, name: string, leader: string,
  *   rev: number, compacted: number, auth: boolean, user: string, root: boolean, readOnly: boolean,
  *   maxTxnOps: number, maxRequestBytes: number, quota: number, alarms: string[], known: boolean,
- *   read?: any[], write?: any[]}} Session
- * `read`, `write`: the ranges that the user may read, and write
+ *   read?: any[], write?: any[], now?: number}} Session
+ * `read`, `write`: the ranges that the user may read, and write. `now`: the member's clock at the last refresh
  */
 
 /** @type {Session} */

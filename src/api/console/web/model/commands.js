@@ -4,6 +4,7 @@ import { call, own } from "../core/api.js";
 import { show, toBase64 } from "../core/bytes.js";
 import { FLAGS, RANGE, del, fromHex, get, put, rangeOf, txn, watch } from "./kv.js";
 import { checkPerf } from "./perf.js";
+import { isClusterUser } from "./records.js";
 import { id, size } from "./units.js";
 import { texts } from "../texts.js";
 
@@ -330,6 +331,7 @@ export const commands = {
   },
   "user revoke-role": {
     takes: "USER ROLE", about: "revoke a role from a user", least: 2,
+    loss: ({ values: [user, role] }) => role === "root" && isClusterUser(user),
     run: one(
       "auth/user/revoke", ([name, role]) => ({ name, role }),
       (_, [user, role]) => [`Role ${role} is revoked from user ${user}`],

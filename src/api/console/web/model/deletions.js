@@ -1,7 +1,8 @@
-// Counts the keys that a Query command would delete, for its confirmation.
+// Writes the confirmation of a destructive Query command, with the number of keys that it would delete.
 import { call, link } from "../core/api.js";
 import { toText } from "../core/bytes.js";
 import { rangeOf, txnRequest } from "./kv.js";
+import { hostOf, isClusterUser, recordOf } from "./records.js";
 import { texts } from "../texts.js";
 
 /** @typedef {{key: string, range_end?: string}} Range a key range in base64 */
@@ -20,6 +21,21 @@ async function countBranch(operations) {
 }
 
 /**
+ * Returns a warning if the command weakens one of the cluster's own users or deletes a revocation.
+ * @param {string} name @param {string[]} values @returns {string | undefined}
+ */
+function accessWarning(name, [subject = "", role]) {
+  if (name === "role delete") {
+    if (subject === "root") return texts.query.deletesRootRole;
+    const kind = recordOf(subject)?.kind;
+    return kind === "revocation" || kind === "peer" ? texts.query.revives : undefined;
+  }
+  const weakens = name === "user delete" || (name === "user revoke-role" && role === "root");
+  if (!weakens || !isClusterUser(subject)) return undefined;
+  return hostOf(subject) === undefined ? texts.query.needsRoot : texts.query.needsHost;
+}
+
+/**
  * Returns the confirmation text for a destructive command. The text has no key count if the
  * count fails, as it does for a user with write permission only.
  * @param {string} name @param {import("./words.js").Arguments} parsed @returns {Promise<string>}
@@ -32,5 +48,5 @@ export async function confirmation(name, parsed) {
       return texts.query.mayDelete(Math.max(await countBranch(success), await countBranch(failure)));
     }
   } catch { /* running the command reports any error that matters */ }
-  return texts.query.ask;
+  return accessWarning(name, parsed.values) ?? texts.query.ask;
 }

@@ -10,7 +10,7 @@ import { remember } from "../core/consoles.js";
  *   backup?: Backup}} Member
  * @typedef {{state: string, error?: string, url: string, encrypted: boolean, history: string, lag_entries: number,
  *   lag_ms: number, base_time: number, verified_time: number, gaps: number, conflicts: number}} Backup
- * @typedef {{quorum?: boolean, now: number, members: Member[], doctor?: import("../pages/doctor.js").Diagnosis}} Cluster
+ * @typedef {{quorum?: boolean, managed?: boolean, now: number, members: Member[], doctor?: import("../pages/doctor.js").Diagnosis}} Cluster
  */
 
 /**

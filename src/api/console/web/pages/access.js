@@ -6,10 +6,12 @@ import { href } from "../core/router.js";
 import { refresh, session } from "../core/session.js";
 import { bind } from "../core/shortcuts.js";
 import { commandArguments } from "../model/change.js";
+import { hostOf, isClusterUser } from "../model/records.js";
 import { MOST, grant, rangeWords, revoke, rights } from "../model/rights.js";
 import { icon } from "../parts/icon.js";
-import { askFor } from "../parts/form.js";
+import { askFor, showCommands } from "../parts/form.js";
 import { complain } from "../parts/notice.js";
+import { applicationsSection } from "./applications.js";
 import { May } from "./may.js";
 import { ownPermissions, ownRights } from "./permissions.js";
 import { texts } from "../texts.js";
@@ -68,6 +70,14 @@ const drop = (/** @type {"user" | "role"} */ kind, /** @type {string} */ name, /
     again();
   },
 });
+/** Explains why the console does not delete one of the cluster's own users. @param {string} name */
+function refuseDrop(name) {
+  const host = hostOf(name);
+  showCommands(host === undefined ? { title: t.neededTitle(name), about: t.neededRoot } : {
+    title: t.neededTitle(name), about: t.neededHost(host),
+    commands: () => [[t.removeHost, `chorad cluster remove ${word(host)}`]],
+  });
+}
 const addRole = (/** @type {() => void} */ again) => askFor({
   title: t.addRole, go: t.addRole, fields: [{ name: "name", label: texts.login.name }],
   ready: ({ name }) => name !== "", command: ({ name }) => `etcdctl role add ${word(name || "NAME")}`,
@@ -162,14 +172,17 @@ const Tables = {
           m("td", m("b", user.name)),
           m("td.wrap", user.roles.map((/** @type {string} */ role) => m("span.tag.chip", [
             role,
-            can && cross(
+            can && !(role === "root" && isClusterUser(user.name)) && cross(
               t.take(role, user.name), () => call("/v3/auth/user/revoke", { name: user.name, role }), again,
             ),
           ]))),
           m("td.right", can && [
             rowButton(t.give, user.name, () => give(user.name, free(user), again), !free(user).length), " ",
             rowButton(t.change, user.name, () => password(user.name)), " ",
-            rowButton(texts.keys.delete, `${t.user} ${user.name}`, () => drop("user", user.name, again)),
+            rowButton(
+              texts.keys.delete, `${t.user} ${user.name}`,
+              () => (isClusterUser(user.name) ? refuseDrop(user.name) : drop("user", user.name, again)),
+            ),
           ]),
         ]))))) : m("p.dim", t.noUsers),
       ]),
@@ -192,7 +205,9 @@ const Tables = {
             "td.right",
             can && [
               rowButton(t.allow, role.name, () => allow(role.name, again), role.name === "root"), " ",
-              rowButton(texts.keys.delete, `${t.role} ${role.name}`, () => drop("role", role.name, again)),
+              rowButton(
+                texts.keys.delete, `${t.role} ${role.name}`, () => drop("role", role.name, again), role.name === "root",
+              ),
             ],
           ),
         ]))))) : m("p.dim", t.noRoles),
@@ -200,6 +215,12 @@ const Tables = {
     ];
   },
 };
+
+/** Lists the records without a way to delete them, which could revive certificates. @param {string[]} records */
+const recordList = (records) => m("details.records", [
+  m("summary", t.records(records.length)),
+  m(".fields", [m("p.dim", t.recordsAbout), m("ul.mono", records.map((name) => m("li", name)))]),
+]);
 
 export default function Access() {
   /** @type {Rights | undefined} */
@@ -239,7 +260,8 @@ export default function Access() {
       !all && !mine && !failure && m("p.dim", texts.loading),
       mine && ownPermissions(mine),
       all && !all.enabled && m(Enabling, { all, again: look }),
-      m(May, { users: all?.users.map((one) => one.name) ?? [] }), all && m(Tables, { all, again: look }),
+      m(May, { users: all?.users.map((one) => one.name) ?? [] }),
+      all && [applicationsSection(all), m(Tables, { all, again: look }), all.records.length > 0 && recordList(all.records)],
       all?.cut && m("p.warn", t.first(MOST)),
     ]),
   };

@@ -9,7 +9,7 @@ import { cluster } from "../model/members.js";
 import { ago, clock, id, number, size } from "../model/units.js";
 import { icon } from "../parts/icon.js";
 import { menuButton } from "../parts/menu.js";
-import { add, compact, defragment, defragmentAll, disarm, moveLeader, promote, remove, snapshot } from "./members.js";
+import { add, compact, defragment, defragmentAll, disarm, invite, moveLeader, promote, remove, snapshot } from "./members.js";
 import { BackupCard } from "./backup.js";
 import { Charts } from "./charts.js";
 import { doctor } from "./doctor.js";
@@ -33,7 +33,10 @@ const Meter = {
   ])),
 };
 
-/** A chorad member's `version` is the etcd API version that it implements. @param {Member} one */
+/**
+ * A chorad member's `version` is the etcd API version that it implements.
+ * @param {Member} one
+ */
 function release({ server, version, chorad }) {
   if (server !== "chorad") return version && `etcd ${version}`;
   return chorad ? texts.frame.release(chorad) : texts.cluster.oldRelease;
@@ -167,7 +170,7 @@ export default function Cluster() {
               "button", { onclick: () => defragmentAll(/** @type {any} */ (all), look) }, t.defragAll + "…",
             ),
             m(
-              "button", { disabled: off, onclick: () => add(/** @type {any} */ (all), look) },
+              "button", { disabled: off, onclick: () => (all?.managed ? invite() : add(/** @type {any} */ (all), look)) },
               [icon("plus", 12), t.add],
             ),
           ],

@@ -4,12 +4,12 @@ import { call, own } from "../core/api.js";
 import { fromText } from "../core/bytes.js";
 import { save } from "../core/save.js";
 import { refresh, session } from "../core/session.js";
-import { shellWord } from "../model/change.js";
+import { commandArguments, shellWord } from "../model/change.js";
 import { bears } from "../model/members.js";
 import { digits, id, number, size } from "../model/units.js";
 import { Command } from "../parts/command.js";
 import { Dialog, ask, dismiss } from "../parts/dialog.js";
-import { askFor } from "../parts/form.js";
+import { askFor, showCommands } from "../parts/form.js";
 import { complain } from "../parts/notice.js";
 import { texts } from "../texts.js";
 
@@ -67,6 +67,14 @@ function startLine(name, peer, cluster) {
     "--initial-cluster-state existing", `--initial-cluster ${word(cluster.join(","))}`,
   ].join(" \\\n  ");
 }
+
+/** Shows how a host joins a managed cluster. */
+export const invite = () => showCommands({
+  title: t.add, about: t.managed, fields: [{ name: "name", label: t.memberName }],
+  commands: ({ name }) => [
+    [t.invite, `chorad cluster invite ${commandArguments([fromText(name || "NAME")])}`], [t.join, "chorad cluster join"],
+  ],
+});
 
 /** @param {Cluster} all @param {() => void} again */
 export const add = (all, again) => askFor({

@@ -24,8 +24,8 @@ export async function ownRights(signal) {
   };
 }
 
-/** Links a single key or a prefix to the Keys page. @param {Permission} permission */
-function keysOf(permission) {
+/** Links a single key or a prefix to the Keys page. @param {import("../model/rights.js").Grant} permission */
+export function keysOf(permission) {
   const { key, end, type } = permission;
   const browsable = type !== "WRITE" && (!end || end === prefixEnd(key));
   if (!browsable) return rangeWords(permission);

@@ -33,6 +33,11 @@ function draw(field, values, first) {
   ]);
 }
 
+/** @param {Field[]} fields @returns {Values} */
+const initialValues = (fields) => Object.fromEntries(
+  fields.map((field) => [field.name, field.value ?? (field.type === "check" ? false : "")]),
+);
+
 /**
  * `about` says what it does, `run` does it and may give what to tell, or to do next; what
  * it throws is shown, and the dialog stays.
@@ -40,10 +45,7 @@ function draw(field, values, first) {
  *   command?: (values: Values) => string, ready?: (values: Values) => boolean, run: (values: Values) => Promise<string | (() => void) | void>}} options
  */
 export function askFor({ title, go, fields = [], loss, about, command, ready, run }) {
-  /** @type {Values} */
-  const values = Object.fromEntries(
-    fields.map((field) => [field.name, field.value ?? (field.type === "check" ? false : "")]),
-  );
+  const values = initialValues(fields);
   let [busy, fault] = [false, ""];
   const can = () => !busy && (ready?.(values) ?? true);
   const submit = async (/** @type {Event} */ event) => {
@@ -77,5 +79,19 @@ export function askFor({ title, go, fields = [], loss, about, command, ready, ru
         busy ? texts.busy : go,
       ),
     ]),
+  ])));
+}
+
+/**
+ * A dialog for an action that needs a shell. `commands` returns pairs of an explanation and a command line.
+ * @param {{title: string, about?: string, fields?: Field[], commands?: (values: Values) => [string, string][]}} options
+ */
+export function showCommands({ title, about, fields = [], commands }) {
+  const values = initialValues(fields);
+  const foot = () => m("button.main", { onclick: dismiss }, texts.close);
+  ask(() => m(Dialog, { title, onclose: dismiss, foot: foot() }, m(".fields", [
+    about && m("p", about),
+    ...fields.map((field, i) => m("div", draw(field, values, i === 0))),
+    commands?.(values).map(([text, line]) => [m("p", text), m(Command, { tools: { chorad: line } })]),
   ])));
 }
