@@ -71,7 +71,8 @@ chorad_group(state)
 chorad_module(lease store proto base)
 chorad_module(cluster store raft json base PkgConfig::OPENSSL)
 chorad_module(alarm store proto base)
-chorad_module(auth store json base PkgConfig::OPENSSL PkgConfig::CRYPT
+chorad_module(credentials base HEADERS chorad/credentials.h chorad/certificate_table.h)
+chorad_module(auth credentials store json base PkgConfig::OPENSSL PkgConfig::CRYPT
   HEADERS chorad/auth.h chorad/auth_lists.h)
 chorad_module(request lease auth cluster raft codec)
 chorad_module(query request mvcc HEADERS chorad/query.h state/query/encode.h
@@ -88,7 +89,7 @@ chorad_module(quota_fit base)
 chorad_module(etcd_files data_dir snapshot cluster wal)
 chorad_module(identity data_dir base)
 chorad_module(recovery identity json)
-chorad_module(pki tls base)
+chorad_module(pki credentials tls base)
 chorad_module(admin client cluster space proto)
 chorad_module(host_identity)
 chorad_module(managed host_identity admin pki auth json
@@ -144,7 +145,7 @@ chorad_module(node node_peer_api node_startup node_backup DIR .)
 chorad_group(api)
 chorad_module(services_call grpc trace node DIR services/call
   HEADERS services/call.h services/access.h services/closed.h services/config.h
-    services/service_limits.h services/phases.h)
+    services/service_limits.h services/phases.h services/access_guard.h)
 chorad_module(services_trace services_call DIR services/trace HEADERS services/spans.h)
 chorad_module(services_changes services_call DIR services/changes
   HEADERS services/changes.h services/range_index.h)
@@ -174,7 +175,7 @@ chorad_module(app config listener services routes console node peer tls json
 # One folder for each family of commands. tool has the table that dispatches to them.
 chorad_module(cli config client snapshot json managed
   HEADERS cmd/cli.h cmd/connection.h)
-chorad_module(offline cli config mvcc alarm cluster wal identity import
+chorad_module(offline cli config auth mvcc alarm cluster wal identity import
   HEADERS cmd/offline.h cmd/restore.h)
 chorad_module(cmd_hashkv offline DIR hashkv HEADERS cmd/hashkv.h)
 chorad_module(cmd_defrag offline DIR defrag HEADERS cmd/defrag.h)
@@ -184,6 +185,7 @@ chorad_module(cmd_check offline lease auth DIR check HEADERS cmd/check.h)
 chorad_module(cmd_snapshot cmd_check replay DIR snapshot HEADERS cmd/snapshot.h)
 chorad_module(cmd_recover cmd_check recovery DIR recover HEADERS cmd/recover.h)
 chorad_module(cmd_space cli member_status DIR space HEADERS cmd/space.h)
+chorad_module(cmd_applications cmd_certs cmd_space DIR applications HEADERS cmd/applications.h)
 chorad_module(cmd_doctor cmd_check doctor member_status curl_client managed
   DIR doctor HEADERS cmd/doctor.h)
 chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
@@ -191,7 +193,7 @@ chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
 chorad_module(cmd_cluster cmd_snapshot cmd_backup managed app objstore filter quota_fit
   DIR cluster HEADERS cmd/cluster.h)
 chorad_module(tool cmd_snapshot cmd_hashkv cmd_defrag cmd_export cmd_certs cmd_recover
-  cmd_cluster cmd_doctor cmd_space undo app)
+  cmd_cluster cmd_doctor cmd_applications undo app)
 
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/cmd/main.c)
   add_executable(chorad src/cmd/main.c)

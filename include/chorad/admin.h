@@ -7,6 +7,8 @@
 #define CHORAD_ADMIN_H
 
 #include "chorad/client.h"
+#include "chorad/credentials.h"
+#include "rpc_auth.pb-c.h"
 #include "rpc_cluster.pb-c.h"
 
 struct admin;
@@ -77,32 +79,42 @@ struct admin_removal {
 int admin_remove(struct admin *admin, struct admin_removal *removal,
                  struct errmsg *msg);
 
-enum admin_support { ADMIN_UNKNOWN, ADMIN_IGNORES, ADMIN_ENFORCES };
+enum admin_support {
+    ADMIN_UNKNOWN,
+    ADMIN_IGNORES,
+    ADMIN_LAGS, /* it has the feature, but has not stored the latest changes */
+    ADMIN_ENFORCES
+};
 
 struct admin_verdict {
     const char *name; /* of a member, or else its ID */
     enum admin_support support;
 };
 
-/* Returns for each member whether it has a feature of member_status.h. Later calls may go to
- * another endpoint. */
+/* Returns for each member whether it has a feature of member_status.h. It waits up to a call's timeout for
+ * those that lag. Later calls may go to another endpoint. */
 int admin_check_feature(struct admin *admin, const char *feature,
                         struct admin_verdict **out, size_t *count,
                         struct errmsg *msg);
 
+struct admin_names {
+    char **items;
+    size_t count;
+};
+
+bool admin_names_have(const struct admin_names *names, const char *name);
+
 /* ---- limits ---- */
 
+/* Returns whether the roles have a limit of exactly that prefix. Pure. */
+bool admin_find_space_limit(const struct admin_names *roles,
+                            struct bytes prefix, uint64_t *limit_bytes);
 /* Sets the limit of a prefix, or removes it if `limit_bytes` is NULL. ERR_NOTFOUND: there
  * was none to remove. */
 int admin_set_space_limit(struct admin *admin, struct bytes prefix,
                           const uint64_t *limit_bytes, struct errmsg *msg);
 
 /* ---- users ---- */
-
-struct admin_names {
-    char **items;
-    size_t count;
-};
 
 int admin_list_roles(struct admin *admin, struct admin_names *out,
                      struct errmsg *msg);
@@ -120,5 +132,62 @@ int admin_auth_status(struct admin *admin, bool *is_enabled,
 /* Adds the user root as admin_add_administrator does, and enables authentication. */
 int admin_enable_auth(struct admin *admin, const char *password,
                       bool resets_password, struct errmsg *msg);
+
+/* ---- the users and roles of applications ---- */
+
+int admin_list_users(struct admin *admin, struct admin_names *out,
+                     struct errmsg *msg);
+/* ERR_USER_NOT_FOUND. `out` is empty after an error. */
+int admin_user_roles(struct admin *admin, const char *user,
+                     struct admin_names *out, struct errmsg *msg);
+int admin_role_permissions(struct admin *admin, const char *role,
+                           const Etcdserverpb__AuthRoleGetResponse **out,
+                           struct errmsg *msg);
+/* An empty password is none. ERR_USER_EXISTS, possibly from a second execution. */
+int admin_add_user(struct admin *admin, const char *name, const char *password,
+                   struct errmsg *msg);
+int admin_set_password(struct admin *admin, const char *name,
+                       const char *password, struct errmsg *msg);
+/* Logs in. ERR_AUTH_FAILED, ERR_NO_PASSWORD_USER, ERR_AUTH_NOT_ENABLED. */
+int admin_check_password(struct admin *admin, const char *name,
+                         const char *password, struct errmsg *msg);
+int admin_grant_role(struct admin *admin, const char *user, const char *role,
+                     struct errmsg *msg);
+/* Lets the role read the prefix, and write it only if `may_write`. */
+int admin_grant_prefix(struct admin *admin, const char *role,
+                       struct bytes prefix, bool may_write, struct errmsg *msg);
+/* Returns whether the permission covers exactly the keys that begin with its key. Pure. */
+bool admin_is_prefix(const Authpb__Permission *permission);
+
+/* ---- certificates and revocations: `roles` is from admin_list_roles ---- */
+
+struct admin_credentials {
+    uint64_t revocation; /* the latest one's number, or 0 */
+    bool has_certificate;
+    struct certificate_record certificate; /* the latest one */
+};
+
+/* Returns whether a certificate is recorded, and is not revoked. */
+static inline bool admin_has_valid_record(
+    const struct admin_credentials *credentials)
+{
+    return credentials->has_certificate &&
+           credentials->certificate.number >= credentials->revocation;
+}
+
+/* Pure. */
+struct admin_credentials admin_find_credentials(const struct admin_names *roles,
+                                                struct bytes user);
+/* Replaces the user's records of certificates, or deletes them. */
+int admin_record_certificate(struct admin *admin,
+                             const struct admin_names *roles,
+                             const struct certificate_record *record,
+                             struct errmsg *msg);
+int admin_forget_certificates(struct admin *admin,
+                              const struct admin_names *roles,
+                              struct bytes user, struct errmsg *msg);
+/* Gives the user, if it exists, a password that nobody knows, and stores the revocation. */
+int admin_revoke(struct admin *admin, const struct admin_names *roles,
+                 struct revocation revocation, struct errmsg *msg);
 
 #endif

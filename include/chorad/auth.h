@@ -64,6 +64,9 @@ struct auth_who {
     uint8_t name[AUTH_NAME_MAX];
 };
 
+/* For `rev`: the permission checks use the current state, whatever has changed. */
+#define AUTH_ANY_REVISION UINT64_MAX
+
 static inline struct bytes auth_name(const struct auth_who *who)
 {
     return bytes_of(who->name, who->len);
@@ -115,6 +118,34 @@ int auth_may_manage(struct auth *auth, const struct auth_who *who);
 
 /* Returns ERR_USER_EMPTY if auth is enabled and the user is anonymous, otherwise 0. */
 int auth_is_somebody(const struct auth *auth, const struct auth_who *who);
+
+/* ---- withdrawals ---- */
+
+/* Returns a counter of the changes that may take something from a caller, including
+ * revocations (chorad/credentials.h). It is not replicated. */
+const _Atomic uint64_t *auth_withdrawals(const struct auth *auth);
+
+/* A caller that was identified when the counter was at `since`. */
+struct auth_holder {
+    struct bytes name;
+    bool has_token; /* otherwise a certificate names the user */
+    uint64_t since;
+};
+
+enum auth_loss {
+    AUTH_LOST_NOTHING,
+    AUTH_LOST_SOME, /* possibly a permission, so check them all */
+    AUTH_LOST_USER, /* it is missing, or is not the user that got the token */
+    AUTH_LOST_LOGIN /* it has been revoked */
+};
+
+/* Returns what the holder has lost since the counter was at `checked_at`. */
+enum auth_loss auth_loss_since(struct auth *auth,
+                               const struct auth_holder *holder,
+                               uint64_t checked_at);
+
+/* Returns the number of the user's latest revocation, or 0. */
+uint64_t auth_revocation(struct auth *auth, struct bytes user);
 
 /* ---- passwords ----------------------------------------------------------- */
 

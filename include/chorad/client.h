@@ -37,6 +37,9 @@ struct client_config {
     size_t max_response_bytes; /* 0: 4 MiB */
 };
 
+/* Returns whether a bare host:port uses TLS. */
+bool client_config_has_tls(const struct client_config *config);
+
 /* Loads gRPC's library, for callers that must report its absence before they open a
  * client. ERR_IO if it is not installed. */
 int client_load_library(struct errmsg *msg);

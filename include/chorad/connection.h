@@ -162,6 +162,16 @@ struct connection_choice {
 /* For shards_take, with a struct connection_choice. */
 extern const struct connection_protocol connection_by_first_bytes;
 
+/* Decides whether a verified client certificate is still accepted. `run` is called on any
+ * thread: in the handshake, after it, whenever `changes` has changed, and this often. No byte
+ * of a connection is processed or sent between such a change and the next call. */
+#define CERTIFICATE_CHECK_EVERY_S 10
+struct certificate_check {
+    tls_check_cb run;
+    void *arg;
+    const _Atomic uint64_t *changes; /* the same for all ports */
+};
+
 /* Configures a TLS port. After the handshake, a connection uses `http2` if ALPN
  * selected HTTP/2, else `other`. */
 struct connection_tls {
@@ -175,6 +185,7 @@ struct connection_tls {
     bool refuses_weak;
     /* The common name in a client certificate identifies the user. */
     bool names_user;
+    const struct certificate_check *check; /* may be NULL */
 };
 /* For shards_take, with a struct connection_tls. The public-key work of
  * handshakes runs on a separate thread pool. Rejected clients are logged. */

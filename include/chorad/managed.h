@@ -6,6 +6,7 @@
  *   peer-ca.pem, peer-ca.key   the CA of peers
  *   server.*, peer.*, admin.*  this host's certificates and keys
  *   peers                      the other members, in the form of --initial-cluster
+ *   revocations                the cluster's revocations of clients, one role's name per line
  *   pending                    exists until the member has finished its setup; on a joining
  *                              host it holds the claim
  *   init-unfinished            exists until `chorad cluster init` has succeeded
@@ -23,6 +24,7 @@
 #define CHORAD_MANAGED_H
 
 #include "chorad/base/env_file.h"
+#include "chorad/credentials.h"
 #include "chorad/host_identity.h"
 #include "chorad/tls.h"
 
@@ -120,6 +122,18 @@ int managed_issue(const char *dir, const struct managed_host *host,
  * clients may still use it. Tries all, and returns the last error. */
 int managed_renew(const char *dir, const struct managed_host *host,
                   const struct tls_list *hosts, struct errmsg *msg);
+
+/* ---- revocations: the copy outlasts the data, so that a restore can keep them ---- */
+
+/* Appends a role's name to the struct buf `text`. */
+void managed_add_revocation(void *text, struct bytes role);
+/* Takes the next revocation from the start of `text`. Returns false at its end. */
+bool managed_next_revocation(struct bytes *text, struct revocation *out);
+/* A missing file is empty. */
+int managed_read_revocations(const char *dir, struct buf *text,
+                             struct errmsg *msg);
+int managed_write_revocations(const char *dir, struct bytes text,
+                              struct errmsg *msg);
 
 /* ---- invitations ---- */
 

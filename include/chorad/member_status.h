@@ -13,9 +13,10 @@
 
 /* The rules that a member enforces although etcd and older releases can store them. */
 #define FEATURE_SPACE_LIMITS "space-limits"
+#define FEATURE_REVOCATIONS "client-revocations"
 #define MEMBER_STATUS_FEATURES                                                 \
     {                                                                          \
-        FEATURE_SPACE_LIMITS                                                   \
+        FEATURE_SPACE_LIMITS, FEATURE_REVOCATIONS                              \
     }
 
 /* A member's part in --auto-defrag. */
@@ -54,6 +55,7 @@ struct member_status {
     uint64_t term;
     uint64_t index; /* the commit index */
     uint64_t applied;
+    uint64_t stored; /* the last applied entry that its store has on disk */
     uint64_t rev;
     uint64_t db_size;
     uint64_t db_in_use;

@@ -3,6 +3,7 @@
 #ifndef CHORAD_PKI_H
 #define CHORAD_PKI_H
 
+#include "chorad/credentials.h"
 #include "chorad/tls.h"
 
 /* Certificates start this much earlier, for hosts whose clocks lag. */
@@ -30,5 +31,23 @@ int pki_inspect(const char *path, const struct tls_pair *ca,
  * same, so a reader never sees a certificate and a key that do not match. */
 int pki_renew(const char *path, const struct tls_pair *ca, int64_t lifetime_s,
               const struct tls_list *hosts, struct errmsg *msg);
+
+/* ---- client.c: the certificates of clients ---- */
+
+/* Checks that the name fits into a certificate. */
+int pki_check_client_name(const char *user, struct errmsg *msg);
+/* Issues the certificate that `record` describes, and sets its times. */
+int pki_issue_client(const char *dir, const char *name,
+                     struct certificate_record *record, int64_t lifetime_s,
+                     const struct tls_pair *ca, struct errmsg *msg);
+/* Pure. The user is borrowed, and is empty if the certificate names none. */
+struct certificate_record pki_client_record(
+    const struct tls_identity *identity);
+/* The same for a file. Returns false if it has no certificate of a user. */
+bool pki_read_client(const char *path, struct arena *arena,
+                     struct certificate_record *out);
+/* Returns whether the pair's key fits its certificate, and `ca` has signed that. */
+bool pki_is_signed_pair(const char *dir, const char *name,
+                        const struct tls_pair *ca);
 
 #endif

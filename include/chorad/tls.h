@@ -210,8 +210,17 @@ const char *tls_server_name(const struct tls_session *session);
 
 /* ---- the other side's certificate -------------------------------------- */
 
+/* Times are seconds since 1970. */
+struct tls_validity {
+    int64_t from_s;
+    int64_t until_s;
+};
+
 struct tls_identity {
     char *common_name; /* "": none */
+    struct tls_list organizations;
+    struct tls_list units; /* the subject's organizational units */
+    struct tls_validity validity;
     struct tls_list dns_names;
     struct tls_list ip_addresses;
 };
@@ -220,6 +229,12 @@ struct tls_identity {
  * NULL. The session owns them. For logging, they are also available after a
  * handshake that failed because of a disallowed name or a revocation. */
 const struct tls_identity *tls_identity(const struct tls_session *session);
+
+/* Makes the handshake refuse a certificate as revoked if `check` returns an error. A resumed
+ * session is not checked. */
+typedef int (*tls_check_cb)(void *arg, const struct tls_identity *identity,
+                            struct errmsg *msg);
+void tls_set_check(struct tls_session *session, tls_check_cb check, void *arg);
 
 /* Returns the configured interval for tls_recheck; 0 if rechecks are off or the
  * session has no verified remote certificate. */
@@ -261,6 +276,7 @@ enum tls_use {
 
 struct tls_request {
     const char *organization; /* NULL: none */
+    const char *unit;         /* NULL: none */
     const char *common_name;  /* NULL: none */
     struct tls_list hosts;    /* names and addresses */
     unsigned uses;            /* of enum tls_use */
@@ -272,12 +288,6 @@ struct tls_request {
  * self-signed if that is NULL. */
 int tls_issue(const struct tls_request *request, const struct tls_pair *ca,
               struct tls_pair *out, struct errmsg *msg);
-
-/* Times are seconds since 1970. */
-struct tls_validity {
-    int64_t from_s;
-    int64_t until_s;
-};
 
 struct tls_cert_facts {
     struct tls_validity validity;
@@ -291,6 +301,12 @@ struct tls_cert_facts {
  * which may be NULL. */
 int tls_inspect(struct bytes cert, const struct tls_pair *ca,
                 struct tls_cert_facts *out, struct errmsg *msg);
+
+/* Calls `visit` with the names of the first certificate in `cert`, if it is valid. */
+void tls_visit_identity(struct bytes cert,
+                        void (*visit)(void *arg,
+                                      const struct tls_identity *identity),
+                        void *arg);
 
 /* Returns whether the first certificate in `cert` is valid for all of the hosts. */
 bool tls_is_valid_for(struct bytes cert, const struct tls_list *hosts);

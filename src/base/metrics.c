@@ -364,6 +364,8 @@ void metrics_visit(const char *const *names,
             visit(arg, &reading);
             free((void *)(uintptr_t)reading.counts);
         }
+        if (*name != NULL && f->list != NULL)
+            metrics_visit_list(f, visit, arg);
     }
     pthread_mutex_unlock(&families_lock);
 }

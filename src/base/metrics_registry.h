@@ -50,5 +50,10 @@ struct family {
 char *metrics_label_text(const struct metric_label *labels, size_t n);
 
 void metrics_print_family(struct buf *out, const struct family *family);
+/* Visits the series of a family that has a list callback. */
+void metrics_visit_list(const struct family *family,
+                        void (*visit)(void *arg,
+                                      const struct metric_reading *reading),
+                        void *arg);
 
 #endif

@@ -130,9 +130,11 @@ static void put_family_head(struct buf *out, const struct family *family)
 
 /* A family that is being printed. */
 struct metric_series_list {
-    struct buf *out;
+    struct buf *out; /* NULL: the series are visited */
     const struct family *family;
     bool has_head;
+    void (*visit)(void *arg, const struct metric_reading *reading);
+    void *arg;
 };
 
 /* Prints the header with the first series, so that a family without any is omitted. */
@@ -150,9 +152,26 @@ void metric_list_series(struct metric_series_list *list,
                        .n_labels = 1,
                        .label_text = metrics_label_text(&label, 1)};
 
-    begin_series(list);
-    put_series(list->out, list->family->name, &s);
+    if (list->out != NULL) {
+        begin_series(list);
+        put_series(list->out, list->family->name, &s);
+    } else {
+        list->visit(list->arg,
+                    &(struct metric_reading){.name = list->family->name,
+                                             .labels = s.label_text,
+                                             .value = value});
+    }
     free(s.label_text);
+}
+
+void metrics_visit_list(const struct family *family,
+                        void (*visit)(void *arg,
+                                      const struct metric_reading *reading),
+                        void *arg)
+{
+    family->list(family->list_arg,
+                 &(struct metric_series_list){
+                     .family = family, .visit = visit, .arg = arg});
 }
 
 void metrics_print_family(struct buf *out, const struct family *family)

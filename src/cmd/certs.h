@@ -9,4 +9,8 @@ int certs_run(const struct options *options);
 int certs_renew_run(const struct options *options);
 int certs_client_run(const struct options *options);
 
+/* Validates --days. */
+int certs_lifetime(const struct options *options, int64_t *lifetime_s,
+                   struct errmsg *msg);
+
 #endif

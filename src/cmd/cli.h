@@ -72,6 +72,7 @@ struct cluster_options {
 
 /* Every flag of every command; commands name those they take. */
 struct options {
+    struct flag_list prefixes;
     struct backup_options backup;
     struct cluster_options cluster;
     const char *data_dir;
@@ -101,6 +102,8 @@ struct options {
     const char *to_time;
     const char *start_empty_after;
     const char *separator;
+    const char *limit;
+    const char *folder; /* --out of an application */
     uint64_t top;
     uint64_t to_revision;
     uint64_t until_revision;
@@ -116,6 +119,8 @@ struct options {
     bool best_effort;
     bool overwrite;
     bool gateway;
+    bool read_only;
+    bool new_password;
     bool yes;
     bool help;
     char **args; /* positional arguments */
@@ -166,6 +171,9 @@ struct options {
 #define F_ETCDUTL FLAG_GROUP(32)   /* etcdutl's --timeout, ignored */
 #define F_NO_OUTPUT FLAG_GROUP(33) /* etcdutl's -w, ignored */
 #define F_SPACE FLAG_GROUP(38)
+#define F_APP_ISSUE FLAG_GROUP(39)
+#define F_APP_ADD FLAG_GROUP(40)
+#define F_APP_RENEW FLAG_GROUP(41)
 
 struct flag_info {
     uint64_t flag; /* its group */
@@ -217,6 +225,8 @@ bool flags_parse_number(const char *text, uint64_t *out);
 /* Reads the value of a duration flag, which must be at least `min_ns`. */
 int flags_read_duration(const char *flag, const char *text, int64_t min_ns,
                         int64_t *ns, struct errmsg *msg);
+/* Reads the size of a limit, with or without a unit. */
+int flags_read_limit(const char *text, uint64_t *bytes, struct errmsg *msg);
 /* Checks --bump-revision and --mark-compacted of `backup restore` and `recover apply`.
  * *bump is 0 if it was not given. */
 int flags_read_bump(const struct options *options, uint64_t *bump,

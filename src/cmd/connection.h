@@ -24,6 +24,9 @@ int tool_connection_find(struct tool_connection *connection,
 void tool_connection_advise(const struct tool_connection *connection, int code);
 void tool_connection_close(struct tool_connection *connection);
 
+/* Returns whether a connection setting was given as a flag, and not by its variable. */
+bool tool_is_from_flag(const char *value, const char *variable);
+
 /* Returns an admin client that borrows the connection, and is not connected yet. */
 struct admin *tool_connection_admin(const struct tool_connection *connection);
 

@@ -6,8 +6,9 @@
  *   loop   The member's main event loop thread. Only it uses the node.
  *   job    Blocking work on a thread of its own: the check, or one connection to
  *          the join port.
- *   check  The job that renews the certificates, writes the peers file and
- *          finishes the setup. It runs every 5 s, and when the peers change.
+ *   check  The job that renews the certificates, writes the files of the peers and
+ *          the revocations, and finishes the setup. It runs every 5 s, and when
+ *          those change.
  *   view   The copy of the membership that the loop makes for the check. It is
  *          empty until the node is ready.
  *   setup  The steps that `chorad cluster` leaves to the running member, such as
@@ -19,7 +20,7 @@
  *    refused therefore admits no other host and keeps its former peers.
  * 2. A job has at most one thread, so two checks never overlap.
  * 3. The view does not change while the check runs.
- * 4. An empty view neither replaces the peers file nor finishes the setup.
+ * 4. An empty view neither replaces those files nor finishes the setup.
  * 5. No check starts after host_tasks_stop, which precedes host_tasks_close. */
 #ifndef CHORAD_CMD_HOST_H
 #define CHORAD_CMD_HOST_H

@@ -65,6 +65,9 @@ struct restore_source {
 int restore_newest_revision(struct store *store, int64_t *out,
                             struct errmsg *msg);
 
+/* Prints the store's revocations, and that later ones are lost, if it has authentication. */
+void restore_warn_of_later_revocations(struct store *store);
+
 /* --data-dir, or its default. The caller frees it. */
 char *restore_data_dir(const struct restore_request *request);
 

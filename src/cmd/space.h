@@ -8,4 +8,9 @@
 int space_usage_run(const struct options *options);
 int space_limit_run(const struct options *options);
 
+struct admin;
+/* Asks for the live and history bytes under a prefix. ERR_UNSUPPORTED: no endpoint reports them. */
+int space_ask_used_bytes(struct admin *admin, struct bytes prefix,
+                         uint64_t *bytes, struct errmsg *msg);
+
 #endif

@@ -228,8 +228,11 @@ func lossesOf(play string) []string {
 	return nil
 }
 
-// TestAuthStream takes rights away while streams go on: what they still tell,
-// and how they end, is as in etcd.
+// harmless are the changes after which the caller may still read.
+var harmless = []string{"password changed", "auth off and on", "nothing lost", "lost and given back"}
+
+// TestAuthStream changes permissions while streams are open. After a harmless change, a stream
+// continues as it does in etcd without any change. After any other, it delivers no new value.
 func TestAuthStream(t *testing.T) {
 	t.Parallel()
 	for name, play := range streamPlays {
@@ -240,27 +243,45 @@ func TestAuthStream(t *testing.T) {
 			}
 			t.Run(name+", "+loss.name, func(t *testing.T) {
 				t.Parallel()
-				compareLoss(t, func(w *authWorld) []string {
+				isHarmless := slices.Contains(harmless, loss.name)
+				got, want := onBoth(t, func(w *authWorld) []string {
+					if isHarmless && !harness.IsChorad(w.Binary) {
+						return play(w, loss.caller, func(*authWorld) {})
+					}
 					if loss.before != nil {
 						loss.before(w)
 					}
 					return play(w, loss.caller, loss.lose)
 				})
+				if !isHarmless && harness.IsChorad(harness.Chorad(t)) {
+					want = withoutNewValues(want, got)
+				}
+				if (isHarmless || harness.IsChorad(harness.Chorad(t))) && !slices.Equal(got, want) {
+					t.Errorf("got %q, want %q", got, want)
+				}
 			})
 		}
 	}
 }
 
+// withoutNewValues turns etcd's results into those of a stream that is suspended. On a slow
+// machine, that stream may also reach its end.
+func withoutNewValues(etcd, got []string) (want []string) {
+	for i, word := range etcd {
+		if strings.Contains(got[i], "server stopped") {
+			return append(want, got[i:]...)
+		}
+		if word != "created" && word != mine+"led/oldest=leads" && !strings.HasPrefix(word, "canceled") {
+			word = "nothing"
+		}
+		want = append(want, word)
+	}
+	return want
+}
+
 func compareLoss(t *testing.T, play func(w *authWorld) []string) {
 	t.Helper()
 	got, want := onBoth(t, play)
-	for i := range want {
-		// In etcd the watcher that isn't permitted any more may leave its
-		// stream there for ever, saying nothing.
-		if got[i] == theEnd && want[i] == "nothing" {
-			want[i] = theEnd
-		}
-	}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("%q, etcd: %q", got, want)
 	}

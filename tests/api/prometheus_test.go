@@ -165,7 +165,8 @@ func (p prometheus) checkQueries(t *testing.T) {
 	metrics := regexp.MustCompile(`\b(chorad|etcd|process)_\w+`).FindAllString(readRepositoryFile(t, alertRules), -1)
 	// These need a certificate and an invalid Raft message; their own tests read them.
 	metrics = slices.DeleteFunc(metrics, func(name string) bool {
-		return name == "chorad_tls_certificate_expiry_seconds" || name == "chorad_peer_refused_messages_total"
+		return name == "chorad_tls_certificate_expiry_seconds" || name == "chorad_peer_refused_messages_total" ||
+			name == "chorad_client_certificate_renew_within_seconds"
 	})
 	for _, expression := range append(dashboardQueries(t), metrics...) {
 		if series, err := p.query(expression); err != nil || len(series) == 0 {
@@ -207,11 +208,17 @@ func TestAlertsFireAndClear(t *testing.T) {
 	if _, err := client.Get(timeout(t), "key"); err != nil {
 		t.Fatal(err)
 	}
-	// Only a prefix with a limit has the metrics of limits.
+	// Only a prefix with a limit has the metrics of limits, and only a certificate its expiry.
 	if _, err := client.RoleAdd(timeout(t), "space-limit:/limited/=1000"); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := client.RoleAdd(timeout(t), "client-cert:expired:0:1:2:user"); err != nil {
+		t.Fatal(err)
+	}
 	checkMetricNames(t, lead)
+	if _, err := client.RoleDelete(timeout(t), "client-cert:expired:0:1:2:user"); err != nil {
+		t.Fatal(err)
+	}
 	server := startPrometheus(t, cluster)
 	server.awaitAlerts(t)
 

@@ -54,7 +54,7 @@ void metric_read(enum metric_type type, const char *name, const char *help,
                  struct metric_source source);
 /* metric_list registers a gauge or counter whose series come and go. At scrape time, the
  * callback passes each to metric_list_series, in the order of their labels. It runs as a
- * read callback does. Only metrics_print reports these series. */
+ * read callback does. Only metrics_print and metrics_visit report these series. */
 struct metric_series_list;
 typedef void (*metric_list_cb)(void *arg, struct metric_series_list *list);
 void metric_list(enum metric_type type, const char *name, const char *help,

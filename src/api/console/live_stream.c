@@ -167,16 +167,16 @@ static void skip_compacted(struct live_stream *stream)
 }
 
 static void write_changes(struct live_stream *stream,
-                          struct mvcc_reader *reader, uint64_t now_ns)
+                          struct mvcc_reader *reader, int64_t last_rev,
+                          uint64_t now_ns)
 {
     int err = 0;
 
-    while (err == 0 && stream->next <= mvcc_revision(stream->mvcc) &&
+    while (err == 0 && stream->next <= last_rev &&
            stream->lines.len < LINES_MAX &&
            clock_mono_ns() - now_ns < WRITE_NS) {
-        struct mvcc_past past = {.from = stream->next,
-                                 .to = INT64_MAX - 1,
-                                 .max_revs = REVS_AT_ONCE};
+        struct mvcc_past past = {
+            .from = stream->next, .to = last_rev, .max_revs = REVS_AT_ONCE};
 
         err =
             mvcc_changes(reader, &past, inspect_change, stream, &stream->next);
@@ -205,10 +205,15 @@ static int identify_caller(struct live_stream *stream, uint64_t now_ns)
 void live_stream_write(struct live_stream *stream, struct mvcc_reader *reader)
 {
     uint64_t now_ns = clock_mono_ns();
+    /* The revision is read first, so the permissions are at least as new as the changes. */
+    int64_t last_rev = mvcc_revision(stream->mvcc);
+    uint64_t withdrawals = atomic_load(auth_withdrawals(stream->caller.auth));
     int err = 0;
 
-    if (now_ns - stream->identified_ns >= IDENTIFY_NS)
+    if (now_ns - stream->identified_ns >= IDENTIFY_NS ||
+        withdrawals != stream->withdrawals)
         err = identify_caller(stream, now_ns);
+    stream->withdrawals = withdrawals;
     if (err < 0) {
         live_stream_end(stream, err);
         return;
@@ -218,7 +223,7 @@ void live_stream_write(struct live_stream *stream, struct mvcc_reader *reader)
     for (size_t i = 0; i < stream->n; i++)
         if (stream->watches[i].credit < CREDIT_MAX)
             stream->watches[i].credit += CREDIT_PER_TICK;
-    write_changes(stream, reader, now_ns);
+    write_changes(stream, reader, last_rev, now_ns);
     for (size_t i = 0; i < stream->n; i++)
         if (stream->watches[i].sum != NULL &&
             now_ns - stream->watches[i].logged_at_ns >= SUM_NS)

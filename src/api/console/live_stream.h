@@ -32,7 +32,8 @@ struct live_stream {
     struct arena arena;
     struct caller caller;
     uint64_t identified_ns;
-    uint64_t auth_rev; /* at identified_ns */
+    uint64_t auth_rev;    /* at identified_ns */
+    uint64_t withdrawals; /* likewise */
     uint64_t written_ns;
     int64_t next; /* the next revision to scan */
     size_t values;

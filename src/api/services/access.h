@@ -16,7 +16,7 @@ struct access_source;
 
 /* A granted permission to read. Zeroed memory grants nothing, and only the functions
  * below fill it in. It is usable on any thread while its shard exists, but the
- * permission may be revoked earlier; see access_ended. */
+ * permission may be revoked earlier; see access_is_stale, and for long calls access_guard.h. */
 struct access {
     const struct access_source *source;
     uint64_t rev; /* auth revision when granted; 0: auth was disabled */
@@ -67,12 +67,12 @@ int access_lease(const struct rpc_call *call, const struct auth_who *who,
 int access_keys(const struct rpc_call *call, const struct auth_who *who,
                 const struct bytes *keys, size_t n);
 
-/* Returns ERR_AUTH_OLD_REVISION if the auth revision has changed since the access
- * was granted, or else 0. Call access_ended after the read. */
-int access_ask_again(const struct access *access);
-static inline int access_ended(const struct access *access)
+/* Returns whether the auth revision has changed since the access was granted. Call
+ * access_is_stale after the read, and request the access again if it is. */
+bool access_revision_changed(const struct access *access);
+static inline bool access_is_stale(const struct access *access)
 {
-    return access->rev != 0 ? access_ask_again(access) : 0;
+    return access->rev != 0 && access_revision_changed(access);
 }
 
 /* ---- reading ---- */

@@ -52,6 +52,7 @@ enum service_type {
 
 /* ---- what all calls share ------------------------------------------------ */
 
+struct access_guards;
 struct access_source;
 struct admin_service;
 struct changes;
@@ -95,6 +96,7 @@ struct service_local {
     struct services *services;
     unsigned index;
     struct access_source *source; /* see access.h */
+    struct access_guards *guards; /* see access_guard.h */
     /* The last one not yet sent to the loop. */
     struct call_barrier *last_barrier;
     /* Set while admission starts a call that has already passed a barrier. */
@@ -168,6 +170,10 @@ void call_end_if_leader_lost(struct rpc_call *call);
  * call's load under that user. who->rev is 0 without credentials, or if authentication
  * is disabled. ERR_AUTH_TOKEN for an invalid token. For a unary call, any thread. */
 int call_identify(const struct rpc_call *call, struct auth_who *who);
+
+/* The same for a permission check on this member. Only a JWT is outdated by a change of other
+ * users or roles, so any other caller gets AUTH_ANY_REVISION. */
+int call_identify_for_check(const struct rpc_call *call, struct auth_who *who);
 
 /* Require an authenticated user, or root, if auth is enabled. False: the call has
  * been failed. */

@@ -2,6 +2,7 @@
 #include "chorad/services.h"
 
 #include "services/access.h"
+#include "services/access_guard.h"
 #include "services/admin.h"
 #include "services/auth.h"
 #include "services/changes.h"
@@ -72,6 +73,7 @@ void *services_open_local(void *ctx, unsigned shard)
     local->services = ctx;
     local->index = shard;
     local->source = access_source_open(ctx);
+    local->guards = access_guards_open(ctx);
     local->proposals = proposal_queue_open(ctx);
     return local;
 }
@@ -83,6 +85,7 @@ void services_close_local(void *ctx, void *arg)
     (void)ctx;
     wait_queues_close(local->queues);
     proposal_queue_close(local->proposals);
+    access_guards_close(local->guards);
     access_source_close(local->source);
     free(local);
 }

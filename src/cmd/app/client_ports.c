@@ -93,6 +93,7 @@ static void set_speech(struct client_ports *ports, enum traffic traffic,
         .other_arg = speech->plain_arg,
         .refuses_weak = !calls_alone,
         .names_user = ports->config.config->client_tls.client_cert_auth,
+        .check = ports->config.check,
     };
     if (traffic == TRAFFIC_ALL) {
         speech->plain = &connection_by_first_bytes;

@@ -17,8 +17,9 @@ struct client_ports_config {
     struct shards *shards;
     struct rpc_server *rpc;
     struct routes *routes;
-    struct console *console; /* NULL: no console URL */
-    struct tls *tls;         /* NULL: no URL has TLS */
+    struct console *console;               /* NULL: no console URL */
+    struct tls *tls;                       /* NULL: no URL has TLS */
+    const struct certificate_check *check; /* NULL: there is no node */
 };
 
 /* Checks that the URLs are compatible with each other. ERR_INVALID with etcd's

@@ -105,6 +105,9 @@ void client_server_open(struct client_server *server)
         routes_set_gateway(server->routes, server->gateway);
     if (has_console)
         server->console = open_console(server);
+    if (server->node != NULL)
+        server->certificates =
+            client_certificates_open(node_auth(server->node));
     server->ports = client_ports_new(&(struct client_ports_config){
         .config = c,
         .shards = server->shards,
@@ -112,6 +115,9 @@ void client_server_open(struct client_server *server)
         .routes = server->routes,
         .console = server->console,
         .tls = server->tls,
+        .check = server->certificates != NULL
+                     ? client_certificates_check(server->certificates)
+                     : NULL,
     });
     /* The shards start last, because their threads use everything above. */
     shards_start(server->shards);
@@ -130,6 +136,7 @@ void client_server_stop(struct client_server *server)
 void client_server_close(struct client_server *server)
 {
     client_ports_free(server->ports);
+    client_certificates_close(server->certificates);
     console_close(server->console);
     gateway_close(server->gateway);
     rpc_close(server->rpc);

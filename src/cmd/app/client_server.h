@@ -3,6 +3,7 @@
 #define CHORAD_APP_CLIENT_SERVER_H
 
 #include "chorad/services.h"
+#include "client_certificates.h"
 #include "client_ports.h"
 
 struct client_server {
@@ -17,8 +18,9 @@ struct client_server {
     struct shards *shards;
     struct rpc_server *rpc;
     struct routes *routes;
-    struct gateway *gateway; /* NULL: disabled */
-    struct console *console; /* NULL: no console URL */
+    struct gateway *gateway;                  /* NULL: disabled */
+    struct console *console;                  /* NULL: no console URL */
+    struct client_certificates *certificates; /* NULL: there is no node */
     struct client_ports *ports;
 };
 

@@ -4,10 +4,7 @@
 
 #include "chorad/tls.h"
 #include "cmd/certs.h"
-
-/* Validates --days. */
-int certs_lifetime(const struct options *options, int64_t *lifetime_s,
-                   struct errmsg *msg);
+#include "cmd/connection.h"
 
 /* Returns the directory of the CA: --ca-dir, --out, or that of this host's member. */
 const char *certs_ca_dir(const struct options *options);
@@ -22,5 +19,25 @@ int certs_copy_ca(const char *dir, const struct tls_pair *ca,
 
 /* Returns whether DIR/NAME.EXTENSION exists. */
 bool certs_has_file(const char *dir, const char *name, const char *extension);
+
+/* ---- cluster.c ---- */
+
+/* The lists are empty unless `is_known`. */
+struct certs_cluster {
+    bool is_known;
+    struct admin_names roles;
+    struct admin_names users;
+    struct admin *admin;
+    struct tool_connection connection;
+};
+
+/* Asks the managed member that has the CA, or else the given endpoints, if any. Certificates
+ * can be issued without a cluster, so these functions only warn of a failure. */
+void certs_cluster_open(struct certs_cluster *cluster,
+                        const struct options *options,
+                        const struct tls_pair *ca);
+void certs_cluster_record(struct certs_cluster *cluster,
+                          const struct certificate_record *record);
+void certs_cluster_close(struct certs_cluster *cluster);
 
 #endif

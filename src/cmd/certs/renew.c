@@ -11,20 +11,37 @@
 
 struct renewal {
     struct tls_pair ca;
+    struct certs_cluster cluster;
+    struct arena arena;
     int64_t lifetime_s;
     size_t renewed;
     size_t skipped;
 };
 
+static bool is_revoked_file(struct renewal *renewal, const char *path)
+{
+    struct certificate_record record;
+
+    return pki_read_client(path, &renewal->arena, &record) &&
+           record.number <
+               admin_find_credentials(&renewal->cluster.roles, record.user)
+                   .revocation;
+}
+
 static int renew_file(struct renewal *renewal, const char *path,
                       struct errmsg *msg)
 {
+    struct certificate_record record;
     struct tls_cert_facts facts;
     struct errmsg why = {"another CA has signed it"};
     int err = pki_inspect(path, &renewal->ca, &facts, &why);
 
     if (err == 0 && facts.is_ca)
         return 0;
+    if (err == 0 && is_revoked_file(renewal, path))
+        err =
+            err_set(&why, ERR_INVALID,
+                    "it is revoked; issue a new one with \"chorad app renew\"");
     if (err < 0 || !(facts.signed_by_ca || facts.signed_by_replaced_ca)) {
         (void)fprintf(stderr, "Skipped %s: %s.\n", path, why.text);
         renewal->skipped++;
@@ -36,6 +53,8 @@ static int renew_file(struct renewal *renewal, const char *path,
         (void)printf("Renewed %s\n", path);
         renewal->renewed++;
     }
+    if (err == 0 && pki_read_client(path, &renewal->arena, &record))
+        certs_cluster_record(&renewal->cluster, &record);
     return err;
 }
 
@@ -96,10 +115,15 @@ int certs_renew_run(const struct options *options)
         err = certs_read_ca(options, &renewal.ca, &msg);
     if (err == 0)
         err = check_ca_lasts(&renewal, &msg);
-    if (err == 0)
+    if (err == 0) {
+        certs_cluster_open(&renewal.cluster, options, &renewal.ca);
         err = renew_tree(&renewal, options->out, &msg);
+        certs_cluster_close(&renewal.cluster);
+        arena_close(&renewal.arena);
+    }
     if (err == 0 && renewal.renewed == 0)
-        err = err_set(&msg, ERR_NOTFOUND, "%s holds no certificate of its CA",
+        err = err_set(&msg, ERR_NOTFOUND,
+                      "%s holds no certificate of its CA that can be renewed",
                       options->out);
     /* The holder of a renewed certificate must also trust the CA that signed it. */
     if (err == 0 && certs_has_file(options->out, "ca", "pem") &&

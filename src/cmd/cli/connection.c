@@ -165,16 +165,10 @@ static int use_member_in(struct tool_connection *connection, const char *root,
 
 /* Compares pointers: a value that did not come from a flag is NULL, the default
  * string, or the string that getenv returns. */
-static bool is_from_flag(const char *value, const char *variable)
+bool tool_is_from_flag(const char *value, const char *variable)
 {
     return value != NULL && value != tool_default_endpoints &&
            value != getenv(variable);
-}
-
-static bool has_tls_settings(const struct client_config *config)
-{
-    return config->ca_file != NULL || config->cert_file != NULL ||
-           config->key_file != NULL || config->skip_verify;
 }
 
 int tool_connection_find(struct tool_connection *connection,
@@ -186,15 +180,15 @@ int tool_connection_find(struct tool_connection *connection,
         return tool_misuse(msg.text);
     if (options->cluster.dir == NULL) {
         if (options->endpoints == tool_default_endpoints &&
-            !has_tls_settings(&connection->config) &&
+            !client_config_has_tls(&connection->config) &&
             file_exists(MANAGED_DEFAULT_DIR))
             try_admin_files(connection);
         return EXIT_OK;
     }
-    if (is_from_flag(options->endpoints, "ETCDCTL_ENDPOINTS") ||
-        is_from_flag(options->cacert, "ETCDCTL_CACERT") ||
-        is_from_flag(options->cert, "ETCDCTL_CERT") ||
-        is_from_flag(options->key, "ETCDCTL_KEY"))
+    if (tool_is_from_flag(options->endpoints, "ETCDCTL_ENDPOINTS") ||
+        tool_is_from_flag(options->cacert, "ETCDCTL_CACERT") ||
+        tool_is_from_flag(options->cert, "ETCDCTL_CERT") ||
+        tool_is_from_flag(options->key, "ETCDCTL_KEY"))
         return tool_misuse("--dir selects the endpoint and the certificates; "
                            "omit it, or omit those flags");
     return use_member_in(connection, options->cluster.dir, &msg) < 0
@@ -205,7 +199,7 @@ int tool_connection_find(struct tool_connection *connection,
 void tool_connection_advise(const struct tool_connection *connection, int code)
 {
     if (code == EXIT_FAILED && connection->config.n_endpoints > 0 &&
-        !has_tls_settings(&connection->config) &&
+        !client_config_has_tls(&connection->config) &&
         file_exists(MANAGED_DEFAULT_DIR))
         (void)fputs("No certificate was used. For this host's managed member, "
                     "check that it is running, and run this as root with "

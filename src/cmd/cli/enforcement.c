@@ -33,6 +33,13 @@ int tool_check_enforcement(struct admin *admin, const char *feature,
                           "not known to enforce %s. Run the command again when "
                           "it is up.\n",
                           name, what);
+        else if (verdicts[i].support == ADMIN_LAGS)
+            (void)fprintf(
+                stderr,
+                "Warning: the member %s has not stored %s yet, because it lags "
+                "or is "
+                "cut off. Run \"chorad doctor\", or stop that member.\n",
+                name, what);
         if (verdicts[i].support != ADMIN_ENFORCES)
             code = EXIT_DAMAGED;
         free(name);

@@ -4,6 +4,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/defaults.h"
 #include "chorad/base/duration.h"
+#include "chorad/base/size.h"
 #include "chorad/base/spelling.h"
 #include "chorad/config.h"
 
@@ -61,6 +62,20 @@ const struct flag_info tool_flags[] = {
      "simple|fields|json|table", "simple", "Output format."},
     {F_PROGRESS, "progress", 0, FLAG_IS_BOOL, AT(progress), NULL, NULL,
      "Print progress periodically. A terminal always shows a progress bar."},
+    {F_APP_ADD, "prefix", 0, FLAG_IS_LIST, AT(prefixes), "PREFIX", NULL,
+     "A prefix of the application's keys. Repeat the flag for several."},
+    {F_APP_ADD, "read-only", 0, FLAG_IS_BOOL, AT(read_only), NULL, NULL,
+     "Let it read and watch these prefixes, but not write them."},
+    {F_APP_ADD, "limit", 0, FLAG_IS_TEXT, AT(limit), "SIZE", NULL,
+     "Limit each prefix to this size, as \"chorad space limit\" does."},
+    {F_APP_RENEW, "new-password", 0, FLAG_IS_BOOL, AT(new_password), NULL, NULL,
+     "Also replace the password of a gateway client, at once."},
+    {F_APP_ISSUE, "out", 0, FLAG_IS_TEXT, AT(folder), "DIR", NULL,
+     "The application's folder. The default is its name."},
+    {F_APP_ISSUE, "days", 0, FLAG_IS_NUMBER, AT(days), "N", "365",
+     "Validity of the certificate in days."},
+    {F_APP_ISSUE, "ca-dir", 0, FLAG_IS_TEXT, AT(ca_dir), "DIR", NULL,
+     "Directory of ca.pem and ca.key, for a cluster that is not managed."},
     {F_CERTS, "out", 0, FLAG_IS_TEXT, AT(out), "DIR", "certs",
      "Directory of the certificates."},
     {F_CERTS_MEMBERS, "members", 0, FLAG_IS_TEXT, AT(members), "NAME,...",
@@ -71,7 +86,8 @@ const struct flag_info tool_flags[] = {
      "members."},
     {F_CERTS, "days", 0, FLAG_IS_NUMBER, AT(days), "N", "365",
      "Validity in days. A new CA is valid ten times as long."},
-    {F_CERTS_CLIENT, "gateway", 0, FLAG_IS_BOOL, AT(gateway), NULL, NULL,
+    {F_CERTS_CLIENT | F_APP_ISSUE, "gateway", 0, FLAG_IS_BOOL, AT(gateway),
+     NULL, NULL,
      "Omit the common name, as clients of the JSON gateway need, such as\n"
      "Patroni and etcd3gw. The client then logs in with a password."},
     {F_CA_DIR, "ca-dir", 0, FLAG_IS_TEXT, AT(ca_dir), "DIR", NULL,
@@ -272,6 +288,19 @@ int flags_read_duration(const char *flag, const char *text, int64_t min_ns,
                    "invalid value \"%.40s\" for %s: expected a %sduration such "
                    "as " DURATION_EXAMPLES ", up to 290 years",
                    text, flag, min_ns > 0 ? "positive " : "");
+}
+
+int flags_read_limit(const char *text, uint64_t *bytes, struct errmsg *msg)
+{
+    char *advice;
+
+    if ((flags_parse_number(text, bytes) && *bytes <= INT64_MAX) ||
+        size_parse(text, bytes) == 0)
+        return 0;
+    advice = size_advice(text, "bytes");
+    (void)err_set(msg, ERR_INVALID, "invalid size \"%.40s\". %s", text, advice);
+    free(advice);
+    return ERR_INVALID;
 }
 
 int flags_read_bump(const struct options *options, uint64_t *bump,

@@ -274,6 +274,8 @@ int cluster_restore_run(const struct options *options)
     if (err == 0)
         err = managed_host_read(join.site.dir, &join.new.host, &msg);
     if (err == 0)
+        err = managed_read_revocations(join.site.dir, &r.revocations, &msg);
+    if (err == 0)
         new_host_keep_names(&join.new, &join.site);
     site_leave();
     if (err == 0)
@@ -289,5 +291,6 @@ int cluster_restore_run(const struct options *options)
                              : join_restored_host(&r, &join, timeout_s, &msg);
     site_close(&join.site);
     env_list_close(&settings);
+    buf_close(&r.revocations);
     return err < 0 ? tool_fail(&msg) : EXIT_OK;
 }

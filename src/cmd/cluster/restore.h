@@ -34,6 +34,9 @@ struct host_restore {
     const char *quota;     /* --quota-backend-bytes of the member, or NULL */
     bool replaces_cluster; /* false for `init --from` */
 
+    struct buf
+        revocations; /* the host's file of them; empty for `init --from` */
+
     /* Set by restore_read_old. */
     uint64_t old_revision; /* the highest known one of the old cluster */
     uint64_t old_history;
@@ -65,7 +68,8 @@ void restore_read_old(struct host_restore *r);
 /* Prints how many revisions the source lacks, if that is known. */
 void restore_report_dropped(const struct host_restore *r);
 /* Fails if the cluster at `target` has no quorum, or lists this host's name or URL for a
- * member that has run. Sets *is_listed if it has any member at that URL. Sets r->revision. */
+ * member that has run. Sets *is_listed if it has any member at that URL. Sets r->revision.
+ * Unless this is a dry run, it passes this host's revocations on to that cluster. */
 int restore_check_target(struct host_restore *r,
                          const struct managed_token *target, bool *is_listed,
                          struct errmsg *msg);
@@ -84,9 +88,13 @@ void restore_report(const struct host_restore *r);
 /* ---- restore_auth.c ---- */
 
 /* Revokes all hosts in a restored store, makes root and `identity` administrators, and
- * enables authentication. */
+ * enables authentication. Adds the revocations of clients that `known` has, and prints them. */
 int restore_secure_store(struct store *store, const char *identity,
-                         bool *was_enabled, struct errmsg *msg);
+                         struct bytes known, bool *was_enabled,
+                         struct errmsg *msg);
+/* Adds those revocations to a running cluster. */
+int restore_pass_revocations(struct admin *admin, struct bytes known,
+                             struct errmsg *msg);
 
 /* ---- restore_files.c ---- */
 

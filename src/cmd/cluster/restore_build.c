@@ -188,9 +188,13 @@ static int edit_restored(void *arg, struct store *store,
     edits->clear_alarms = true;
     if (err == 0)
         err = check_restored_size(r, store, edits->etcd_bytes, msg);
+    if (err == 0 && !r->replaces_cluster && edits->etcd_bytes == 0)
+        restore_warn_of_later_revocations(store);
     return err < 0 ? err
-                   : restore_secure_store(store, r->new->host.identity,
-                                          &r->had_authentication, msg);
+                   : restore_secure_store(
+                         store, r->new->host.identity,
+                         bytes_of(r->revocations.data, r->revocations.len),
+                         &r->had_authentication, msg);
 }
 
 /* ---- the build ---- */

@@ -178,6 +178,9 @@ int restore_check_target(struct host_restore *r,
     if (err == 0)
         r->revision = ask_member_revision(admin);
     *is_listed = err == 0 && lists_own_url(host, list, &is_taken);
+    if (err == 0 && !is_taken && !r->options.cluster.dry_run)
+        err = restore_pass_revocations(
+            admin, bytes_of(r->revocations.data, r->revocations.len), msg);
     admin_close(admin);
     if (err < 0)
         return err_wrap(

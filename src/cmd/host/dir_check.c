@@ -1,5 +1,5 @@
 /* Keeps the cluster directory current: renews the certificates, records the
- * peers and finishes a pending setup. */
+ * peers and the revocations, and finishes a pending setup. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -93,6 +93,55 @@ static int record_peers(const struct host_tasks *tasks, struct errmsg *msg)
     return err;
 }
 
+static uint64_t find_revocation_in(struct bytes text, struct bytes user)
+{
+    struct revocation revocation;
+    uint64_t number = 0;
+
+    while (managed_next_revocation(&text, &revocation))
+        if (bytes_cmp(revocation.user, user) == 0 && revocation.number > number)
+            number = revocation.number;
+    return number;
+}
+
+static void warn_of_lost_revocations(struct bytes recorded,
+                                     struct bytes current)
+{
+    struct revocation old;
+
+    while (managed_next_revocation(&recorded, &old))
+        if (find_revocation_in(current, old.user) < old.number)
+            log_warn(
+                "the cluster has lost a revocation, by a restore or a deleted "
+                "role",
+                LOG_BYTES("user-name", old.user.data, old.user.len),
+                LOG_STR(
+                    "remedy",
+                    "unless that was intended, run `chorad app revoke` again"));
+}
+
+static void record_revocations(struct host_tasks *tasks)
+{
+    const struct buf *view = &tasks->view.revocations;
+    struct bytes current = bytes_of(view->data, view->len);
+    struct errmsg msg = {""};
+    struct buf recorded = {0};
+    int err = managed_read_revocations(tasks->dir, &recorded, &msg);
+
+    CHECK(tasks->view.peers.len > 0); /* invariant 4 */
+    if (err < 0 ||
+        bytes_cmp(bytes_of(recorded.data, recorded.len), current) != 0) {
+        err = managed_write_revocations(tasks->dir, current, &msg);
+        if (err == 0)
+            warn_of_lost_revocations(bytes_of(recorded.data, recorded.len),
+                                     current);
+    }
+    if (err < 0)
+        warn_rarely(&tasks->revocations_warning_ns,
+                    "failed to record the revocations; will retry", &msg);
+    buf_close(&recorded);
+}
+
 static int report_not_dialed(const struct managed_host *host,
                              struct errmsg *msg)
 {
@@ -153,6 +202,8 @@ void host_check_dir(struct host_job *job)
 
     host_renew_certificates(tasks);
     inspect_host_files(tasks);
+    if (tasks->view.peers.len > 0)
+        record_revocations(tasks);
     if (tasks->view.peers.len == 0) {
         warn_if_unreachable(tasks);
     } else if (record_peers(tasks, &msg) < 0) {

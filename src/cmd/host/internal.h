@@ -27,8 +27,9 @@ struct membership_view {
     /* The text of the peers file, including a NUL. Empty while the membership
      * is unknown. */
     struct buf peers;
-    struct buf endpoints; /* the client URLs of the voters */
-    uint64_t learner_id;  /* 0: this member votes */
+    struct buf endpoints;   /* the client URLs of the voters */
+    struct buf revocations; /* the text of that file */
+    uint64_t learner_id;    /* 0: this member votes */
     bool was_dialed;
 };
 
@@ -54,6 +55,7 @@ struct host_tasks {
     uint64_t renew_warning_ns;
     uint64_t host_warning_ns;
     uint64_t peers_warning_ns;
+    uint64_t revocations_warning_ns;
     uint64_t setup_warning_ns;
 };
 

@@ -35,6 +35,8 @@ static void view_membership(struct node *node, struct membership_view *view)
     }
     buf_append(&view->peers, "", 1);
     buf_append(&view->endpoints, "", 1);
+    auth_roles_with_prefix(node_auth(node), REVOCATION_ROLE_PREFIX,
+                           managed_add_revocation, &view->revocations);
     view->learner_id = node_is_voter(node) ? 0 : self;
 }
 
@@ -43,12 +45,17 @@ static void close_view(struct host_tasks *tasks)
     CHECK(!atomic_load(&tasks->check.running)); /* invariant 3 */
     buf_close(&tasks->view.peers);
     buf_close(&tasks->view.endpoints);
+    buf_close(&tasks->view.revocations);
+}
+
+static bool texts_differ(const struct buf *a, const struct buf *b)
+{
+    return bytes_cmp(bytes_of(a->data, a->len), bytes_of(b->data, b->len)) != 0;
 }
 
 static void on_host_tick(uv_timer_t *timer)
 {
     struct host_tasks *tasks = timer->data;
-    const struct buf *before = &tasks->view.peers;
     struct membership_view view = {.was_dialed = node_was_dialed(tasks->node)};
 
     CHECK(!atomic_load(&tasks->stopping)); /* invariant 5 */
@@ -57,8 +64,8 @@ static void on_host_tick(uv_timer_t *timer)
     /* Until the node is ready, its membership may be old or incomplete. */
     if (node_status(tasks->node).is_ready)
         view_membership(tasks->node, &view);
-    if (bytes_cmp(bytes_of(before->data, before->len),
-                  bytes_of(view.peers.data, view.peers.len)) != 0)
+    if (texts_differ(&tasks->view.peers, &view.peers) ||
+        texts_differ(&tasks->view.revocations, &view.revocations))
         tasks->check_due_ns = 0;
     close_view(tasks);
     tasks->view = view;

@@ -228,6 +228,9 @@ static int edit_store(struct restore *r, struct store *store)
         err = bump_revision(r, store);
     if (err < 0)
         return err;
+    /* A hook reports on them itself, and etcd has none. */
+    if (hook == NULL && r->edits.etcd_bytes == 0)
+        restore_warn_of_later_revocations(store);
     if (r->edits.bump_to > 0)
         mvcc_bump_store(store, (int64_t)r->edits.bump_to);
     /* Marks the entries that add the members as applied. */

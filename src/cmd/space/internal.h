@@ -7,11 +7,6 @@
 #include "cmd/connection.h"
 #include "cmd/space.h"
 
-/* usage.c: calls chorad.Space/Usage. The response belongs to `admin`. */
-int space_ask_usage(struct admin *admin, struct bytes prefix,
-                    const char *separator, uint32_t max_rows,
-                    Chorad__UsageResponse **out, struct errmsg *msg);
-
 /* print.c: both append the report. The table lists at most `limits_max` limits, and sorts
  * them. */
 void space_print_table(struct buf *out, struct bytes prefix,

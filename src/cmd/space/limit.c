@@ -20,7 +20,7 @@ static int read_limit_change(const struct options *options,
                              struct limit_change *change, struct errmsg *msg)
 {
     const char *size = options->args[1];
-    char *advice;
+    struct errmsg why = {""};
 
     change->prefix = bytes_of_string(options->args[0]);
     change->removes = strcmp(size, "none") == 0;
@@ -29,16 +29,10 @@ static int read_limit_change(const struct options *options,
                        "the prefix is empty; to limit all keys, set "
                        "--quota-backend-bytes");
     if (change->removes ||
-        (flags_parse_number(size, &change->limit_bytes) &&
-         change->limit_bytes <= INT64_MAX) ||
-        size_parse(size, &change->limit_bytes) == 0)
+        flags_read_limit(size, &change->limit_bytes, &why) == 0)
         return 0;
-    advice = size_advice(size, "bytes");
-    (void)err_set(msg, ERR_INVALID,
-                  "invalid size \"%.40s\". %s To remove the limit, write none.",
-                  size, advice);
-    free(advice);
-    return ERR_INVALID;
+    return err_set(msg, ERR_INVALID, "%s To remove the limit, write none.",
+                   why.text);
 }
 
 /* Prints the usage only if the endpoint reports it. */
@@ -46,13 +40,11 @@ static void print_new_limit(struct admin *admin,
                             const struct limit_change *change)
 {
     char *limit = size_text(change->limit_bytes);
-    Chorad__UsageResponse *usage;
+    uint64_t bytes;
 
     (void)printf("The limit of %s is %s (%" PRIu64 " bytes).", change->shown,
                  limit, change->limit_bytes);
-    if (space_ask_usage(admin, change->prefix, "", 0, &usage, NULL) == 0) {
-        uint64_t bytes =
-            usage->smaller->live_bytes + usage->smaller->history_bytes;
+    if (space_ask_used_bytes(admin, change->prefix, &bytes, NULL) == 0) {
         char *used = size_text(bytes);
 
         (void)printf(" It uses %s%s.", used,

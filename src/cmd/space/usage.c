@@ -11,9 +11,10 @@ static bool is_complete(const Chorad__UsageResponse *usage)
     return usage->smaller != NULL && usage->outside != NULL;
 }
 
-int space_ask_usage(struct admin *admin, struct bytes prefix,
-                    const char *separator, uint32_t max_rows,
-                    Chorad__UsageResponse **out, struct errmsg *msg)
+/* The response belongs to `admin`. */
+static int space_ask_usage(struct admin *admin, struct bytes prefix,
+                           const char *separator, uint32_t max_rows,
+                           Chorad__UsageResponse **out, struct errmsg *msg)
 {
     Chorad__UsageRequest request = CHORAD__USAGE_REQUEST__INIT;
     ProtobufCMessage *response = NULL;
@@ -31,8 +32,9 @@ int space_ask_usage(struct admin *admin, struct bytes prefix,
     if (err == ERR_UNSUPPORTED)
         return err_set(
             msg, err,
-            "every endpoint is etcd, its gRPC proxy, or chorad 0.3.0 "
-            "or older; pass a newer member in --endpoints");
+            "every endpoint that responded is etcd, its gRPC proxy, or chorad "
+            "0.3.0 "
+            "or older; start a newer member, or pass one in --endpoints");
     if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
         return err_wrap(msg, err,
                         "the command needs a user that may read the whole "
@@ -42,6 +44,17 @@ int space_ask_usage(struct admin *admin, struct bytes prefix,
             msg, err, "the cluster may have no quorum; run \"chorad doctor\"");
     if (err == 0 && !is_complete(*out))
         return err_set(msg, ERR_MALFORMED, "the response is incomplete");
+    return err;
+}
+
+int space_ask_used_bytes(struct admin *admin, struct bytes prefix,
+                         uint64_t *bytes, struct errmsg *msg)
+{
+    Chorad__UsageResponse *usage;
+    int err = space_ask_usage(admin, prefix, "", 0, &usage, msg);
+
+    if (err == 0)
+        *bytes = usage->smaller->live_bytes + usage->smaller->history_bytes;
     return err;
 }
 

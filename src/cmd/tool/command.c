@@ -5,6 +5,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/spelling.h"
 #include "chorad/config.h"
+#include "cmd/applications.h"
 #include "cmd/backup.h"
 #include "cmd/backup_now.h"
 #include "cmd/certs.h"
@@ -260,16 +261,56 @@ const struct command tool_commands[] = {
      "revisions and the deleted keys, which a compaction removes. With\n"
      "authentication, the user must be allowed to read the whole prefix.",
      space_usage_run},
-    {"certs renew", "", 0, 0, F_CERTS | F_CA_DIR,
+    {"app add", "<name>", 1, 1,
+     F_APP_ADD | F_APP_ISSUE | F_CONNECTION | F_OWN_MEMBER,
+     "give an application access to some prefixes",
+     "Creates a user and a role of that name, and writes a folder with the\n"
+     "endpoints and a certificate, or a password if there is no CA. Run it\n"
+     "again to add prefixes. Exit status: 0 success, 1 failure, 3 it is "
+     "added,\n"
+     "but see the warning.",
+     application_add_run},
+    {"app list", "", 0, 0, F_REPORT_OUT | F_CONNECTION | F_OWN_MEMBER,
+     "list the applications with their prefixes, space and certificates",
+     "An application is any user that does not have the root role.",
+     application_list_run},
+    {"app renew", "<name>", 1, 1,
+     F_APP_RENEW | F_APP_ISSUE | F_CONNECTION | F_OWN_MEMBER,
+     "issue a new certificate with a new key, or a new password",
+     "It works on any member's host, and needs no old files. An old "
+     "certificate\n"
+     "works until it expires or is revoked, but an old password ends at once.\n"
+     "Exit status: 0 success, 1 failure, 3 the cluster did not accept them.",
+     application_renew_run},
+    {"app revoke", "<name>", 1, 1, F_CONNECTION | F_OWN_MEMBER,
+     "invalidate all of a user's certificates, passwords and logins",
+     "The members close their connections, and refuse them from now on. The\n"
+     "user keeps its permissions; \"chorad app renew\" issues new "
+     "credentials.\n"
+     "Exit status: 0 all members enforce it, 1 failure, 3 it is stored, but\n"
+     "see the warning.",
+     application_revoke_run},
+    {"app remove", "<name>", 1, 1, F_CONNECTION | F_OWN_MEMBER,
+     "revoke an application, and delete its user and its role",
+     "Its keys and their limits stay. Exit status: as for \"chorad app "
+     "revoke\".",
+     application_remove_run},
+    {"certs renew", "", 0, 0, F_CERTS | F_CA_DIR | F_CONNECTION,
      "renew all certificates in a directory that the CA has signed",
-     "Each certificate keeps its key and all its names. Exit status: 0 "
-     "success,\n"
-     "1 failure, 3 some files were skipped.",
+     "Each certificate keeps its key and all its names, so a revoked one "
+     "stays\n"
+     "revoked. It uses the cluster as \"chorad certs client\" does. Exit "
+     "status:\n"
+     "0 success, 1 failure, 3 some files were skipped.",
      certs_renew_run},
-    {"certs client", "<user>", 1, 1, F_CERTS | F_CA_DIR | F_CERTS_CLIENT,
+    {"certs client", "<user>", 1, 1,
+     F_CERTS | F_CA_DIR | F_CERTS_CLIENT | F_CONNECTION,
      "issue a client certificate that identifies a user",
-     "Writes USER.pem and USER.key, and a copy of ca.pem, to --out. It\n"
-     "warns if it knows that the user is an administrator.",
+     "Writes USER.pem and USER.key, and a copy of ca.pem, to --out. On a\n"
+     "managed host, or with --endpoints, it warns if the user is missing or "
+     "an\n"
+     "administrator, and records the expiry. After \"chorad app revoke\", the\n"
+     "certificate is valid only if the command has reached the cluster.",
      certs_client_run},
     {"certs", "", 0, 0, F_CERTS | F_CERTS_MEMBERS,
      "generate TLS certificates for a cluster",

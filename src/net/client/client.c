@@ -370,12 +370,16 @@ void client_stream_close(struct client_stream *stream)
 
 /* ---- opening and closing ---- */
 
+bool client_config_has_tls(const struct client_config *config)
+{
+    return config->tls || config->skip_verify || is_given(config->cert_file) ||
+           is_given(config->key_file) || is_given(config->ca_file);
+}
+
 static int read_endpoints(struct client *client, struct errmsg *msg)
 {
     const struct client_config *config = client->config;
-    bool tls = config->tls || config->skip_verify ||
-               is_given(config->cert_file) || is_given(config->key_file) ||
-               is_given(config->ca_file);
+    bool tls = client_config_has_tls(config);
     int err = 0;
 
     client->endpoints =

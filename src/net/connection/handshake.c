@@ -54,6 +54,9 @@ static void run_handshake(struct pool_job *job)
     if (h->session == NULL) {
         h->session = tls_accept(h->settings->tls, clock_wall_s());
         tls_output(h->session, put_handshake_output, h);
+        if (h->settings->check != NULL)
+            tls_set_check(h->session, h->settings->check->run,
+                          h->settings->check->arg);
     }
     h->err = tls_handshake(h->session, &in);
     h->read_len = h->reading.len - in.len;
@@ -147,6 +150,7 @@ static void complete_handshake(struct handshake *h)
     free_handshake(h);
     secure_open(c, settings, session);
     begin_protocol(c, settings, session);
+    certificate_check_begin(c);
     if (!c->aborted && !c->finishing)
         secure_input(c, bytes_of(rest.data, rest.len));
     buf_close(&rest);

@@ -61,7 +61,16 @@ struct secure {
     struct tls_session *session;
     struct output out; /* ciphertext; connection.out holds the plaintext */
     struct shard_timer recheck;
-    bool finished; /* close_notify has been queued */
+    uint64_t checked_at; /* `changes` of the settings' check */
+    bool finished;       /* close_notify has been queued */
+};
+
+/* Checks the certificates of a shard's idle connections too. */
+struct certificate_sweep {
+    const _Atomic uint64_t *changes; /* NULL: the timer is not set */
+    struct shard_timer timer;
+    uint64_t checked_at;
+    uint64_t due_ns;
 };
 
 /* Free blocks of one size. */
@@ -125,6 +134,7 @@ struct shard {
     uv_prepare_t prepare;
     uv_check_t check;
     uv_idle_t again; /* keeps the loop from sleeping */
+    struct certificate_sweep sweep;
     uv_timer_t clock;
     uint64_t clock_at_ns; /* deadline of `clock`; UINT64_MAX: stopped */
     uint64_t now_ns;
@@ -177,6 +187,13 @@ struct shards {
     struct metric *refused;
     struct metric *stalled;
 };
+
+/* ---- certificate_check.c ---- */
+
+/* Call it after secure_open. It may abort the connection. */
+void certificate_check_begin(struct connection *connection);
+/* Returns false if the connection is aborted, for example because of its certificate. */
+bool certificate_check_passes(struct connection *connection);
 
 /* ---- event_loop.c: the loop of a shard ------------------------------------- */
 

@@ -9,6 +9,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -97,6 +98,8 @@ void secure_input(struct connection *c, struct bytes in)
     struct secure *s = c->secure;
     size_t len;
 
+    if (!certificate_check_passes(c))
+        return;
     do {
         (void)tls_read(s->session, &in, c->shard->plain, PLAIN_BYTES, &len);
         if (len > 0)
@@ -136,6 +139,8 @@ static void encrypt_output(struct connection *c)
 
 int secure_write(struct connection *c)
 {
+    if (!certificate_check_passes(c))
+        return ECONNABORTED;
     encrypt_output(c);
     return output_write(&c->secure->out, c->shard, c->fd);
 }

@@ -1,5 +1,4 @@
-/* Extracts the common name and the subject alternative names from a
- * certificate. */
+/* Extracts the names and the validity from a certificate. */
 #include "internal.h"
 
 #include "chorad/base/address.h"
@@ -84,6 +83,24 @@ static bool read_common_name(struct tls_identity *identity, X509 *cert)
     return good;
 }
 
+/* Skips values that are no text. */
+static void read_subject_values(struct tls_list *list, X509 *cert, int nid)
+{
+    const X509_NAME *subject = X509_get_subject_name(cert);
+
+    for (int at = -1;
+         (at = X509_NAME_get_index_by_NID(subject, nid, at)) >= 0;) {
+        uint8_t *text = NULL;
+        int len = ASN1_STRING_to_UTF8(
+            &text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+
+        if (len > 0 && !has_zero_byte(text, (size_t)len))
+            list_add(list, (const char *)text, (size_t)len);
+        if (len >= 0)
+            OPENSSL_free(text);
+    }
+}
+
 static void add_address(struct tls_list *list, const uint8_t *data, size_t len)
 {
     char text[INET6_ADDRSTRLEN];
@@ -132,6 +149,11 @@ struct tls_identity *identity_new(X509 *cert)
     bool good =
         read_common_name(identity, cert) && read_alternatives(identity, cert);
 
+    read_subject_values(&identity->organizations, cert, NID_organizationName);
+    read_subject_values(&identity->units, cert, NID_organizationalUnitName);
+    identity->validity =
+        (struct tls_validity){time_from_asn1(X509_get0_notBefore(cert)),
+                              time_from_asn1(X509_get0_notAfter(cert))};
     ERR_clear_error();
     if (good)
         return identity;
@@ -144,6 +166,8 @@ void identity_free(struct tls_identity *identity)
     if (identity == NULL)
         return;
     free(identity->common_name);
+    list_close(&identity->organizations);
+    list_close(&identity->units);
     list_close(&identity->dns_names);
     list_close(&identity->ip_addresses);
     free(identity);

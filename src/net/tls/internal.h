@@ -210,6 +210,8 @@ struct tls_session {
     char *host; /* the dialed host; NULL on the server side */
     int64_t now_s;
     struct tls_identity *identity;
+    tls_check_cb check; /* may be NULL */
+    void *check_arg;
     char *reason;
     unsigned non_advancing_n; /* handshake messages since the last data */
     bool begun;               /* the first byte has arrived */

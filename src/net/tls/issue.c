@@ -172,6 +172,8 @@ static int fill_cert(X509 *cert, EVP_PKEY *key,
         set_name(subject, NID_organizationName, request->organization, msg);
 
     if (err == 0)
+        err = set_name(subject, NID_organizationalUnitName, request->unit, msg);
+    if (err == 0)
         err = set_name(subject, NID_commonName, request->common_name, msg);
     if (err < 0)
         return err;
@@ -341,6 +343,22 @@ bool tls_is_valid_for(struct bytes cert, const struct tls_list *hosts)
         is_valid = is_valid_for(parsed, hosts->items[i]);
     X509_free(parsed);
     return is_valid;
+}
+
+void tls_visit_identity(struct bytes cert,
+                        void (*visit)(void *arg,
+                                      const struct tls_identity *identity),
+                        void *arg)
+{
+    X509 *parsed;
+    struct tls_identity *identity = parse_first_cert(cert, &parsed, NULL) == 0
+                                        ? identity_new(parsed)
+                                        : NULL;
+
+    if (identity != NULL)
+        visit(arg, identity);
+    identity_free(identity);
+    X509_free(parsed);
 }
 
 void tls_visit_hosts(struct bytes cert,

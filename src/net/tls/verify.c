@@ -129,6 +129,12 @@ static int check_identity(X509_STORE_CTX *ctx, struct tls_session *session,
     return 0;
 }
 
+void tls_set_check(struct tls_session *session, tls_check_cb check, void *arg)
+{
+    session->check = check;
+    session->check_arg = arg;
+}
+
 int verify_peer(X509_STORE_CTX *ctx, void *arg)
 {
     const SSL *ssl =
@@ -151,6 +157,9 @@ int verify_peer(X509_STORE_CTX *ctx, void *arg)
     }
     if (err == 0)
         err = check_revoked(ctx, context, &msg);
+    if (err == 0 && session->check != NULL &&
+        session->check(session->check_arg, session->identity, &msg) < 0)
+        err = refuse_as(ctx, X509_V_ERR_CERT_REVOKED);
     if (err == 0)
         return 1;
     session_set_reason(session, msg.text);

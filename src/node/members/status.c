@@ -37,6 +37,7 @@ void members_put_status(const struct members *members, struct buf *out)
         .term = atomic_load(&raft->term),
         .index = atomic_load(&raft->commit),
         .applied = atomic_load(&raft->applied),
+        .stored = store_flushed_index(domain->store),
         .rev = (uint64_t)mvcc_revision(domain->mvcc),
         .db_size = size.total,
         .db_in_use = size.in_use,

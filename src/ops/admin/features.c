@@ -1,11 +1,15 @@
 /* Finds the members that do not enforce a rule which any release can store. */
 #include "internal.h"
 
+#include "chorad/base/clock.h"
 #include "chorad_members.pb-c.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+
+#define POLL_US 50000
 
 static int call_features(struct admin *admin,
                          const Chorad__FeaturesResponse **out)
@@ -51,7 +55,8 @@ static int call_features_at(struct admin *admin,
 }
 
 static enum admin_support support_in(const Chorad__FeaturesResponse *response,
-                                     uint64_t id, const char *feature)
+                                     uint64_t id, const char *feature,
+                                     uint64_t index)
 {
     for (size_t i = 0; i < response->n_members; i++) {
         const Chorad__MemberFeatures *member = response->members[i];
@@ -60,7 +65,8 @@ static enum admin_support support_in(const Chorad__FeaturesResponse *response,
             continue;
         for (size_t k = 0; k < member->n_features; k++)
             if (strcmp(member->features[k], feature) == 0)
-                return ADMIN_ENFORCES;
+                return member->stored_index >= index ? ADMIN_ENFORCES
+                                                     : ADMIN_LAGS;
         return ADMIN_IGNORES;
     }
     return ADMIN_UNKNOWN;
@@ -76,6 +82,33 @@ static const char *member_label(struct admin *admin,
 
     free(id);
     return label;
+}
+
+/* A member that crashes before its store has a change starts without it, and serves local reads
+ * until it has a leader again. A store is normally written within 100 ms. */
+static void await_verdicts(struct admin *admin, const char *feature,
+                           const Etcdserverpb__MemberListResponse *list,
+                           const Chorad__FeaturesResponse *response,
+                           struct admin_verdict *verdicts)
+{
+    uint64_t deadline_ns = clock_mono_ns() + (uint64_t)admin->config.timeout_ns;
+    uint64_t index = response->applied_index;
+
+    for (;;) {
+        bool some_lag = false;
+
+        for (size_t i = 0; i < list->n_members; i++) {
+            if (verdicts[i].support != ADMIN_ENFORCES)
+                verdicts[i].support =
+                    support_in(response, list->members[i]->id, feature, index);
+            some_lag |= verdicts[i].support == ADMIN_LAGS;
+        }
+        if (!some_lag || clock_mono_ns() >= deadline_ns)
+            return;
+        (void)usleep(POLL_US);
+        if (call_features(admin, &response) < 0)
+            return;
+    }
 }
 
 /* Any member of this release polls all others on their peer ports, which works behind a load
@@ -110,9 +143,8 @@ int admin_check_feature(struct admin *admin, const char *feature,
                          response->cluster_id != list->header->cluster_id))
             err = ERR_CLUSTER_ID_MISMATCH;
     }
-    for (size_t i = 0; i < list->n_members && err == 0; i++)
-        verdicts[i].support =
-            support_in(response, list->members[i]->id, feature);
+    if (err == 0)
+        await_verdicts(admin, feature, list, response, verdicts);
     *out = verdicts;
     *count = list->n_members;
     return 0;

@@ -9,16 +9,36 @@
 /* Every limit has three series in /metrics, and is measured at each scrape. */
 #define LIMITS_MAX 10000
 
-static bool is_limit_of(const char *role, struct bytes prefix)
+static bool read_limit_of(const char *role, struct bytes prefix,
+                          uint64_t *bytes)
 {
     struct buf other = {0};
-    uint64_t bytes;
     bool is_same =
-        space_limit_parse_role(bytes_of_string(role), &other, &bytes) == 0 &&
+        space_limit_parse_role(bytes_of_string(role), &other, bytes) == 0 &&
         bytes_cmp(bytes_of(other.data, other.len), prefix) == 0;
 
     buf_close(&other);
     return is_same;
+}
+
+static bool is_limit_of(const char *role, struct bytes prefix)
+{
+    uint64_t bytes;
+
+    return read_limit_of(role, prefix, &bytes);
+}
+
+bool admin_find_space_limit(const struct admin_names *roles,
+                            struct bytes prefix, uint64_t *limit_bytes)
+{
+    uint64_t bytes;
+
+    *limit_bytes = UINT64_MAX;
+    for (size_t i = 0; i < roles->count; i++)
+        if (read_limit_of(roles->items[i], prefix, &bytes) &&
+            bytes < *limit_bytes)
+            *limit_bytes = bytes;
+    return *limit_bytes != UINT64_MAX;
 }
 
 static int add_limit_role(struct admin *admin, const struct admin_names *roles,

@@ -46,28 +46,12 @@ int admin_add_administrator(struct admin *admin, const char *name,
                             const char *password, bool resets_password,
                             struct errmsg *msg)
 {
-    Etcdserverpb__AuthUserAddRequest add =
-        ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
-    Etcdserverpb__AuthUserChangePasswordRequest change =
-        ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
-    Etcdserverpb__AuthUserGrantRoleRequest grant =
-        ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
-    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
-    int err;
+    int err = admin_add_user(admin, name, password, msg);
 
-    options.no_password = password[0] == '\0';
-    add.options = &options;
-    add.name = change.name = grant.user = (char *)(uintptr_t)name;
-    add.password = change.password = (char *)(uintptr_t)password;
-    grant.role = (char *)(uintptr_t) "root";
-    err = admin_change(admin, "Auth/UserAdd", &add.base,
-                       resets_password ? 0 : ERR_USER_EXISTS, msg);
     if (err == ERR_USER_EXISTS)
-        err = admin_change(admin, "Auth/UserChangePassword", &change.base, 0,
-                           msg);
-    return err < 0
-               ? err
-               : admin_change(admin, "Auth/UserGrantRole", &grant.base, 0, msg);
+        err = resets_password ? admin_set_password(admin, name, password, msg)
+                              : 0;
+    return err < 0 ? err : admin_grant_role(admin, name, "root", msg);
 }
 
 int admin_delete_user(struct admin *admin, char *name, struct errmsg *msg)

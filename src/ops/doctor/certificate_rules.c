@@ -39,25 +39,29 @@ static bool needs_renewal(struct expiry expiry)
     return expiry.left_s < fmin(CERTIFICATE_WARNING_S, lifetime_s / 3);
 }
 
+static const char *describe_expiry(struct diagnosis *d, const char *what,
+                                   double left_s)
+{
+    bool in_hours = fabs(left_s) < DAY_S / 2;
+
+    return diagnosis_format(
+        d, "%s %s %.1f %s%s.", what, left_s < 0 ? "expired" : "expires in",
+        fabs(left_s) / (in_hours ? 3600 : DAY_S), in_hours ? "hours" : "days",
+        left_s < 0 ? " ago" : "");
+}
+
 static void report_expiry(struct diagnosis *d, const char *what,
                           struct expiry expiry, const char *remedy,
                           const char *command)
 {
     double left_s = expiry.left_s;
-    bool in_hours = fabs(left_s) < DAY_S / 2;
 
     diagnosis_report(
-        d,
-        (struct finding){
-            left_s < fmin(CERTIFICATE_CRITICAL_S, usable_lifetime_s(expiry) / 7)
-                ? DOCTOR_CRITICAL
-                : DOCTOR_WARNING,
-            diagnosis_format(d, "%s %s %.1f %s%s.", what,
-                             left_s < 0 ? "expired" : "expires in",
-                             fabs(left_s) / (in_hours ? 3600 : DAY_S),
-                             in_hours ? "hours" : "days",
-                             left_s < 0 ? " ago" : ""),
-            remedy, command});
+        d, (struct finding){left_s < fmin(CERTIFICATE_CRITICAL_S,
+                                          usable_lifetime_s(expiry) / 7)
+                                ? DOCTOR_CRITICAL
+                                : DOCTOR_WARNING,
+                            describe_expiry(d, what, left_s), remedy, command});
 }
 
 static const char *renew_command(struct diagnosis *d)
@@ -217,4 +221,60 @@ void rule_client_certificate(struct diagnosis *d)
                 : "Renew it. If chorad made the CA, run \"chorad certs renew\" "
                   "where ca.key is.",
             cluster->client_cert_in_ca_dir ? renew_command(d) : NULL);
+}
+
+/* Adds a member's certificates to `all`, which keeps the earliest of each user. */
+static size_t merge_due(struct due_certificate *all, size_t count,
+                        const struct due_certificate *more, size_t more_count)
+{
+    for (size_t i = 0; i < more_count; i++) {
+        size_t at = 0;
+
+        while (at < count && strcmp(all[at].user, more[i].user) != 0)
+            at++;
+        if (at < count)
+            all[at].left_s = fmin(all[at].left_s, more[i].left_s);
+        else if (count < DUE_CERTIFICATES_MAX)
+            all[count++] = more[i];
+    }
+    return count;
+}
+
+/* Each member knows the issued certificates, but only those in use that connect to it. */
+void rule_application_certificates(struct diagnosis *d)
+{
+    struct due_certificate all[DUE_CERTIFICATES_MAX];
+    member_set rest = set_where(d, member_responds);
+    const struct doctor_member *member;
+    bool is_known = false;
+    size_t count = 0;
+
+    while ((member = set_take(d, &rest)) != NULL) {
+        struct due_certificate own[DUE_CERTIFICATES_MAX];
+
+        count = merge_due(all, count, own,
+                          diagnosis_due_certificates(d, member, own));
+        /* The two metrics came with the same release. */
+        is_known |= !isnan(member->facts[DOCTOR_HISTORY_BYTES]);
+    }
+    if (!is_known)
+        diagnosis_skip(d, "no member reports its clients' certificates");
+    for (size_t i = 0; i < count; i++) {
+        const char *user = remedy_word(d, all[i].user);
+
+        diagnosis_report(
+            d, (struct finding){
+                   DOCTOR_WARNING,
+                   describe_expiry(d,
+                                   diagnosis_format(
+                                       d, "A certificate of the user %s", user),
+                                   all[i].left_s),
+                   diagnosis_format(d,
+                                    "Issue a new one with \"chorad app renew "
+                                    "%s\" or your own CA, and restart the "
+                                    "application with it. \"chorad app list\" "
+                                    "shows all issued certificates.",
+                                    user),
+                   NULL});
+    }
 }

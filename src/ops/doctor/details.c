@@ -35,13 +35,54 @@ static void append_detail(struct doctor_details *details, const char *prefix,
         memmove(c, c + 1, strlen(c));
 }
 
-/* Ignores series with the value 0, because the series of a former peer remain
+#define DUE_LINE "\ndue-"
+
+/* Their number is limited, so that the settings always fit. */
+static void append_due_certificate(struct doctor_details *details,
+                                   const struct metric_reading *reading)
+{
+    size_t count = 0;
+    char left[32];
+
+    for (const char *at = details->text; (at = strstr(at, DUE_LINE)) != NULL;
+         at++)
+        count++;
+    (void)snprintf(left, sizeof(left), "%.0f", reading->value);
+    if (count < DUE_CERTIFICATES_MAX)
+        append_detail(details, &DUE_LINE[1], bytes_of_string(left),
+                      label_value(reading->labels, "user=\""));
+}
+
+size_t diagnosis_due_certificates(
+    struct diagnosis *d, const struct doctor_member *member,
+    struct due_certificate out[DUE_CERTIFICATES_MAX])
+{
+    size_t count = 0;
+
+    for (const char *at = member->details.text;
+         count < DUE_CERTIFICATES_MAX && (at = strstr(at, DUE_LINE)) != NULL;
+         at++) {
+        char *end;
+        double left_s = strtod(at + strlen(DUE_LINE), &end);
+
+        if (*end == '=' && isfinite(left_s))
+            out[count++] = (struct due_certificate){
+                diagnosis_format(d, "%.*s", (int)strcspn(end + 1, "\n"),
+                                 end + 1),
+                left_s};
+    }
+    return count;
+}
+
+/* Ignores other series with the value 0, because the series of a former peer remain
  * with that value. */
 void doctor_add_detail(void *details, const struct metric_reading *reading)
 {
     const struct bytes none = bytes_of_string("");
     const char *labels = reading->labels;
 
+    if (strcmp(reading->name, DUE_CERTIFICATE_METRIC) == 0)
+        append_due_certificate(details, reading);
     if (reading->value <= 0)
         return;
     if (strcmp(reading->name, SETTING_METRIC) == 0)

@@ -45,6 +45,7 @@ static const struct rule {
     {"rejoin", rule_rejoin, EACH_MEMBER | NEEDS_RUNNING},
     {"certificates", rule_certificates, EACH_MEMBER | NEEDS_RUNNING},
     {"client-certificate", rule_client_certificate, 0},
+    {"application-certificates", rule_application_certificates, NEEDS_RUNNING},
     {"tls", rule_tls, 0},
     {"authentication", rule_authentication, NEEDS_RUNNING},
     {"setup", rule_setup, EACH_MEMBER},

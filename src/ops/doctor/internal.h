@@ -71,8 +71,21 @@ void doctor_add_exposure(struct doctor_member *member, const char *url,
 #define ACTIVE_PEER_METRIC "etcd_network_active_peers"
 #define ID_METRIC "etcd_server_id"
 #define HOST_METRIC "chorad_managed_host_info"
+#define DUE_CERTIFICATE_METRIC "chorad_client_certificate_renew_within_seconds"
 #define DETAIL_METRICS                                                         \
-    SETTING_METRIC, ID_METRIC, ACTIVE_PEER_METRIC, HOST_METRIC
+    SETTING_METRIC, ID_METRIC, ACTIVE_PEER_METRIC, HOST_METRIC,                \
+        DUE_CERTIFICATE_METRIC
+
+/* A user whose certificate is due for renewal. A member's details have a few of them. */
+#define DUE_CERTIFICATES_MAX 8
+struct due_certificate {
+    const char *user;
+    double left_s;
+};
+/* Returns their number. */
+size_t diagnosis_due_certificates(
+    struct diagnosis *d, const struct doctor_member *member,
+    struct due_certificate out[DUE_CERTIFICATES_MAX]);
 
 /* Returns the value of a flag, or NULL if the member did not report it. */
 const char *diagnosis_setting(struct diagnosis *d,
@@ -332,6 +345,7 @@ void rule_rejoin(struct diagnosis *d);
 /* certificate_rules.c */
 void rule_certificates(struct diagnosis *d);
 void rule_client_certificate(struct diagnosis *d);
+void rule_application_certificates(struct diagnosis *d);
 
 /* managed_rules.c */
 void rule_setup(struct diagnosis *d);

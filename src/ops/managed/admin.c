@@ -2,6 +2,7 @@
  * certificate. */
 #include "internal.h"
 
+#include "chorad/credentials.h"
 #include "chorad/managed_admin.h"
 #include "chorad/pki.h"
 
@@ -20,7 +21,10 @@ static int issue_root(struct root_credentials *out, const char *dir,
                       struct errmsg *msg)
 {
     struct tls_validity period = pki_period(ROOT_LIFETIME_S);
+    /* The command must work after "chorad app revoke root". */
+    char *unit = revocation_unit(REVOCATION_NUMBER_MAX);
     const struct tls_request request = {.common_name = "root",
+                                        .unit = unit,
                                         .uses = TLS_USE_CLIENT,
                                         .from_s = period.from_s,
                                         .until_s = period.until_s};
@@ -38,6 +42,7 @@ static int issue_root(struct root_credentials *out, const char *dir,
                                msg);
     tls_pair_close(&ca);
     tls_pair_close(&root);
+    free(unit);
     return err;
 }
 

@@ -23,32 +23,17 @@ static int revoke_identity(struct admin *admin, char *identity,
     return err < 0 ? err : admin_delete_user(admin, identity, msg);
 }
 
-static int list_users(struct admin *admin,
-                      const Etcdserverpb__AuthUserListResponse **out,
-                      struct errmsg *msg)
-{
-    const Etcdserverpb__AuthUserListRequest request =
-        ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
-    ProtobufCMessage *response = NULL;
-    int err = admin_call(admin, "Auth/UserList", &request.base,
-                         &etcdserverpb__auth_user_list_response__descriptor,
-                         &response, msg);
-
-    *out = (const void *)response;
-    return err;
-}
-
 int managed_revoke_identities(struct admin *admin, const char *name,
                               const char *keep, size_t *count,
                               struct errmsg *msg)
 {
-    const Etcdserverpb__AuthUserListResponse *list;
+    struct admin_names users;
     char *prefix = mem_printf(HOST_IDENTITY_PREFIX "%s:", name);
-    int err = list_users(admin, &list, msg);
+    int err = admin_list_users(admin, &users, msg);
 
     *count = 0;
-    for (size_t i = 0; err == 0 && i < list->n_users; i++) {
-        char *user = list->users[i];
+    for (size_t i = 0; err == 0 && i < users.count; i++) {
+        char *user = users.items[i];
 
         if (strncmp(user, prefix, strlen(prefix)) != 0 ||
             (keep != NULL && strcmp(user, keep) == 0))
@@ -63,16 +48,16 @@ int managed_revoke_identities(struct admin *admin, const char *name,
 int managed_joined_name(struct admin *admin, uint64_t id,
                         char out[MANAGED_NAME_SIZE], struct errmsg *msg)
 {
-    const Etcdserverpb__AuthUserListResponse *list;
-    int err = list_users(admin, &list, msg);
+    struct admin_names users;
+    int err = admin_list_users(admin, &users, msg);
 
-    for (size_t i = 0; err == 0 && i < list->n_users; i++) {
+    for (size_t i = 0; err == 0 && i < users.count; i++) {
         char identity[MANAGED_IDENTITY_SIZE];
 
-        if (!host_identity_parse(list->users[i], out))
+        if (!host_identity_parse(users.items[i], out))
             continue;
         host_identity_format(out, id, identity);
-        if (strcmp(identity, list->users[i]) == 0)
+        if (strcmp(identity, users.items[i]) == 0)
             return 0;
     }
     out[0] = '\0';

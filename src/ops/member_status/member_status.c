@@ -20,10 +20,10 @@ struct number_field {
 #define BACKUP(name) #name, offsetof(struct backup_status, name)
 
 static const struct number_field status_numbers[] = {
-    {STATUS(term)},  {STATUS(index)},   {STATUS(applied)},
-    {STATUS(rev)},   {STATUS(db_size)}, {STATUS(db_in_use)},
-    {STATUS(quota)}, {STATUS(started)}, {STATUS(now)},
-    {NULL, 0}};
+    {STATUS(term)},   {STATUS(index)},   {STATUS(applied)},
+    {STATUS(rev)},    {STATUS(db_size)}, {STATUS(db_in_use)},
+    {STATUS(quota)},  {STATUS(started)}, {STATUS(now)},
+    {STATUS(stored)}, {NULL, 0}};
 
 static const struct number_field backup_numbers[] = {{BACKUP(history_term)},
                                                      {BACKUP(shipped_index)},

@@ -29,6 +29,13 @@ struct perms {
     struct intervals write;
 };
 
+/* Values of the counter of withdrawals; 0 for what happened before the startup. */
+struct user_stamps {
+    uint64_t created_at;
+    uint64_t narrowed_at;
+    uint64_t revoked_at;
+};
+
 /* authpb.User (proto/auth.proto). */
 struct user {
     struct named named;
@@ -37,6 +44,7 @@ struct user {
     size_t n_roles;
     bool has_options; /* as stored: users of old versions have none */
     bool no_password;
+    struct user_stamps stamps; /* change in place, under the write lock */
     /* Built by the first permission check, and dropped when one of the roles
      * changes. */
     _Atomic(struct perms *) perms;
@@ -55,7 +63,9 @@ struct auth {
     unsigned legacy_cost;
     atomic_bool enabled;
     _Atomic uint64_t revision;
-    pthread_rwlock_t lock; /* users and roles */
+    _Atomic uint64_t withdrawals;
+    pthread_rwlock_t lock; /* guards what follows */
+    uint64_t narrowed_at;  /* as in struct user_stamps, for all users */
     struct named_list users;
     struct named_list roles;
 };
@@ -105,6 +115,18 @@ void perms_forget(struct auth *auth, struct bytes role);
 
 /* Revokes the role from all users. Needs the write lock. */
 void users_drop_role(struct auth *auth, struct bytes role);
+
+/* ---- withdrawal.c: all need the write lock ---- */
+
+/* Increments the counter of withdrawals, and returns its new value. */
+uint64_t auth_count_withdrawal(struct auth *auth);
+/* Record that all users, or those with the role, may have lost a permission. */
+void auth_narrow_all(struct auth *auth);
+void auth_narrow_role(struct auth *auth, struct bytes role);
+/* Records the revocation that the role is, if any. */
+void auth_note_new_role(struct auth *auth, struct bytes role);
+/* Sets the stamps of users that a snapshot has brought in place of `before`. */
+void auth_carry_stamps(struct auth *auth, const struct named_list *before);
 
 /* ---- store.c ---- */
 

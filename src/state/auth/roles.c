@@ -13,7 +13,7 @@ static struct role *find_role(const struct auth *auth, struct bytes name)
 
 /* Stores the role, replacing any role of the same name, and increments the auth
  * revision. */
-static void change_role(struct auth *auth, struct role *role)
+static void change_role(struct auth *auth, struct role *role, bool narrows)
 {
     struct bytes name = role->named.name;
     struct buf record = {0};
@@ -31,7 +31,10 @@ static void change_role(struct auth *auth, struct role *role)
         auth->roles.items[at] = &role->named;
     } else {
         named_insert(&auth->roles, at, &role->named);
+        auth_note_new_role(auth, name);
     }
+    if (narrows)
+        auth_narrow_role(auth, name);
     auth_bump(auth);
     auth_unlock(auth);
     buf_close(&record);
@@ -45,7 +48,7 @@ int auth_role_add(struct auth *auth, struct bytes name)
         return ERR_ROLE_EXISTS;
     if (name.len > AUTH_NAME_MAX)
         return ERR_NAME_TOO_LONG;
-    change_role(auth, role_new(name));
+    change_role(auth, role_new(name), false);
     log_info("added a role", LOG_BYTES("role-name", name.data, name.len));
     return 0;
 }
@@ -61,6 +64,7 @@ int auth_role_delete(struct auth *auth, struct bytes name)
         return ERR_ROLE_NOT_FOUND;
     auth_lock_write(auth);
     store_delete(auth->store, STORE_AUTH_ROLES, name);
+    auth_narrow_role(auth, name);
     /* Revoke the role in the same change, so that there is no auth revision at
      * which a user has a deleted role. */
     users_drop_role(auth, name);
@@ -137,7 +141,8 @@ int auth_role_grant(struct auth *auth, struct bytes name,
             record_copy(arena, permission.end)};
         perm_order(role->perms, role->n_perms);
     }
-    change_role(auth, role);
+    /* A grant can change the type of a permission to write-only. */
+    change_role(auth, role, there != NULL);
     log_info("granted a permission to a role",
              LOG_BYTES("role-name", name.data, name.len),
              LOG_I64("type", permission.type),
@@ -167,7 +172,7 @@ int auth_role_revoke(struct auth *auth, struct bytes name, struct bytes key,
         role_free(role);
         return ERR_PERMISSION_NOT_GRANTED;
     }
-    change_role(auth, role);
+    change_role(auth, role, true);
     log_info("revoked a permission from a role",
              LOG_BYTES("role-name", name.data, name.len),
              LOG_BYTES("key", key.data, key.len),

@@ -198,6 +198,7 @@ void auth_swap(struct auth *auth, struct auth *with)
     swap_lists(&auth->roles, &with->roles);
     atomic_store(&auth->revision, auth_revision(with));
     atomic_store(&auth->enabled, auth_enabled(with));
+    auth_carry_stamps(auth, &with->users);
     if (auth_revision(auth) == 0)
         auth_bump(auth);
     auth_unlock(auth);
@@ -226,8 +227,11 @@ int auth_enable(struct auth *auth)
         return ERR_ROOT_USER_MISSING;
     if (!user_is_root(root))
         return ERR_ROOT_ROLE_MISSING;
+    auth_lock_write(auth);
     store_enabled(auth, 1);
     atomic_store(&auth->enabled, true);
+    auth_narrow_all(auth);
+    auth_unlock(auth);
     log_info("enabled authentication");
     return 0;
 }

@@ -182,7 +182,7 @@ uint64_t auth_token_ttl_ns(const struct auth *auth)
     return auth->tokens->simple != NULL ? auth->tokens->simple->ttl_ns : 0;
 }
 
-/* A JWT cannot be revoked. Deleting its user or changing the password only
+/* A JWT cannot be removed. Deleting its user or changing the password only
  * makes its auth revision outdated. */
 void tokens_forget_user(struct auth_tokens *tokens, struct bytes user)
 {
@@ -227,6 +227,21 @@ struct bytes auth_bare_token(struct bytes value)
     return value;
 }
 
+/* A JWT carries its own auth revision, which becomes outdated with the next change to a user
+ * or role. As in etcd, it can then still use leases and the root role. It may be older than a
+ * revocation, however, so a user that has one must log in again. */
+static int identify_by_jwt(struct auth *auth, struct bytes token,
+                           uint64_t wall_ns, struct auth_who *who)
+{
+    int err = jwt_identify(auth->tokens->jwt, token, wall_ns, who);
+
+    if (err < 0 || who->rev >= auth_revision(auth) ||
+        auth_revocation(auth, auth_name(who)) == 0)
+        return err;
+    who->rev = 0;
+    return ERR_AUTH_TOKEN;
+}
+
 int auth_identify(struct auth *auth, struct bytes token, uint64_t mono_ns,
                   uint64_t wall_ns, struct auth_who *who)
 {
@@ -234,9 +249,7 @@ int auth_identify(struct auth *auth, struct bytes token, uint64_t mono_ns,
 
     who->rev = 0;
     if (tokens->jwt != NULL)
-        /* A JWT carries its own auth revision, which becomes outdated with the
-         * next change to a user or role. */
-        return jwt_identify(tokens->jwt, token, wall_ns, who);
+        return identify_by_jwt(auth, token, wall_ns, who);
     /* Read the revision before the lookup. Otherwise a token that is revoked
      * right after the lookup could get the newer revision and pass the
      * permission checks. */

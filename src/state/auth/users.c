@@ -41,9 +41,15 @@ static void put_user(struct auth *auth, struct user *user)
 
 /* The caller has already built the new user, so readers wait only while it is
  * stored and swapped in. */
-static void change_user(struct auth *auth, struct user *user)
+static void change_user(struct auth *auth, struct user *user, bool narrows)
 {
+    bool is_new = find_user(auth, user->named.name) == NULL;
+
     auth_lock_write(auth);
+    if (narrows || is_new)
+        user->stamps.narrowed_at = auth_count_withdrawal(auth);
+    if (is_new)
+        user->stamps.created_at = user->stamps.narrowed_at;
     put_user(auth, user);
     auth_bump(auth);
     auth_unlock(auth);
@@ -59,6 +65,7 @@ static struct user *copy_user(const struct user *old)
     user->password = record_copy(arena, old->password);
     user->has_options = old->has_options;
     user->no_password = old->no_password;
+    user->stamps = old->stamps;
     user->roles = arena_alloc(arena, (old->n_roles + 1) * sizeof(struct bytes));
     for (size_t i = 0; i < old->n_roles; i++)
         user->roles[user->n_roles++] = record_copy(arena, old->roles[i]);
@@ -158,7 +165,7 @@ int auth_user_add(struct auth *auth, struct bytes name, bool no_password,
         user_free(user);
         return err;
     }
-    change_user(auth, user);
+    change_user(auth, user, false);
     log_info("added a user", LOG_BYTES("user-name", name.data, name.len));
     return 0;
 }
@@ -180,6 +187,7 @@ int auth_user_delete(struct auth *auth, struct bytes name)
     store_delete(auth->store, STORE_AUTH_USERS, name);
     user_free(auth->users.items[at]);
     named_remove(&auth->users, at);
+    (void)auth_count_withdrawal(auth);
     auth_bump(auth);
     auth_unlock(auth);
     log_info("deleted a user", LOG_BYTES("user-name", name.data, name.len));
@@ -203,7 +211,7 @@ int auth_user_set_password(struct auth *auth, struct bytes name,
     }
     /* Simple tokens that were issued for the old password must stop working. */
     tokens_forget_user(auth->tokens, name);
-    change_user(auth, user);
+    change_user(auth, user, false);
     log_info("changed the password of a user",
              LOG_BYTES("user-name", name.data, name.len));
     return 0;
@@ -232,7 +240,7 @@ int auth_user_grant(struct auth *auth, struct bytes name, struct bytes role)
     }
     user->roles[at] = record_copy(&user->named.arena, role);
     user->n_roles++;
-    change_user(auth, user);
+    change_user(auth, user, false);
     log_info("granted a role to a user",
              LOG_BYTES("user-name", name.data, name.len),
              LOG_BYTES("role-name", role.data, role.len));
@@ -254,7 +262,7 @@ int auth_user_revoke(struct auth *auth, struct bytes name, struct bytes role)
         return ERR_ROLE_NOT_GRANTED;
     user = copy_user(old);
     drop_role(user, role);
-    change_user(auth, user);
+    change_user(auth, user, true);
     log_info("revoked a role from a user",
              LOG_BYTES("user-name", name.data, name.len),
              LOG_BYTES("role-name", role.data, role.len));

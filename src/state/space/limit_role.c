@@ -1,6 +1,7 @@
 /* Converts between a limit and the name of the role that stores it. */
 #include "chorad/space.h"
 
+#include "chorad/base/decimal.h"
 #include "chorad/base/hex.h"
 
 #include <inttypes.h>
@@ -50,19 +51,6 @@ static int unescape_prefix(struct bytes text, struct buf *prefix)
     return prefix->len > 0 ? 0 : ERR_INVALID;
 }
 
-static int parse_limit_bytes(struct bytes text, uint64_t *bytes)
-{
-    *bytes = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        unsigned digit = text.data[i] - (unsigned)'0';
-
-        if (digit > 9 || *bytes > ((uint64_t)INT64_MAX - digit) / 10)
-            return ERR_INVALID;
-        *bytes = *bytes * 10 + digit;
-    }
-    return text.len > 0 ? 0 : ERR_INVALID;
-}
-
 int space_limit_parse_role(struct bytes role, struct buf *prefix,
                            uint64_t *limit_bytes)
 {
@@ -75,8 +63,7 @@ int space_limit_parse_role(struct bytes role, struct buf *prefix,
     if (equals == NULL)
         return ERR_INVALID;
     at = (size_t)(equals - role.data);
-    if (parse_limit_bytes(bytes_of(equals + 1, role.len - at - 1),
-                          limit_bytes) < 0)
+    if (!decimal_parse(bytes_of(equals + 1, role.len - at - 1), limit_bytes))
         return ERR_INVALID;
     return unescape_prefix(bytes_of(role.data + start.len, at - start.len),
                            prefix);

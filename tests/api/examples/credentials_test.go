@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -38,24 +37,12 @@ func addApplication(t *testing.T, etcdctl func(...string) harness.Result) {
 	etcdctl("user", "grant-role", "agent", "agent").Expect(t, 0, "")
 }
 
-// managedFolder returns a folder with a certificate. A gateway's folder also has the password.
-func managedFolder(t *testing.T, hosts []*harness.ManagedHost, gateway bool) string {
+// managedFolder adds an application, and returns its folder.
+func managedFolder(t *testing.T, host *harness.ManagedHost, name string, flags ...string) string {
 	t.Helper()
-	var urls []string
-	for _, host := range hosts {
-		urls = append(urls, "https://"+host.Port(0))
-	}
-	files := map[string]string{"endpoints": strings.Join(urls, ",") + "\n", "user": "agent\n"}
-	args := []string{"certs", "client", "agent", "--ca-dir", hosts[0].File("")}
-	if gateway {
-		files["password"] = folderPassword + "\n"
-		args = append(args, "--gateway")
-	}
-	dir := writeFolder(t, files)
-	harness.Run(t, harness.Chorad(t), append(args, "--out", dir)...).Expect(t, 0, "")
-	for _, suffix := range []string{".pem", ".key"} {
-		harness.Must(t, os.Rename(filepath.Join(dir, "agent"+suffix), filepath.Join(dir, "client"+suffix)))
-	}
+	dir := harness.Memory(t)
+	harness.Run(t, harness.Chorad(t), append([]string{"app", "add", name, "--prefix", "/chora/", "--dir", host.Dir,
+		"--out", dir, "--command-timeout", harness.Patience().String()}, flags...)...).Expect(t, 0, "")
 	return dir
 }
 
@@ -85,9 +72,8 @@ func (r *registry) checkAcrossRestart(restart func()) {
 func testManagedCredentials(t *testing.T, all programs) {
 	hosts := harness.StartManaged(t, 2, "--bcrypt-cost=4")
 	r := &registry{t: t, hosts: hosts, admin: hosts[0].Client(hosts...), verified: map[*agent]int{}}
-	addApplication(t, hosts[0].Etcdctl)
-	r.startWithFolder(all, "certificate", managedFolder(t, hosts, false))
-	r.startWithFolder(all, "gateway", managedFolder(t, hosts, true))
+	r.startWithFolder(all, "certificate", managedFolder(t, hosts[0], "agent"))
+	r.startWithFolder(all, "gateway", managedFolder(t, hosts[1], "web", "--gateway"))
 	r.checkAcrossRestart(hosts[0].Restart)
 }
 

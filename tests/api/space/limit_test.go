@@ -178,7 +178,7 @@ func TestLimitBesideEtcd(t *testing.T) {
 		result.Expect(t, 3, `bytes\)\.[^\n]*\nWarning: the member `+etcd.Name+" does not enforce the limit[^\n]*\n$")
 	}
 	harness.Run(t, harness.Chorad(t), "space", "--endpoints", etcd.ClientURL+","+own.ClientURL).Expect(t, 0, "/jobs/")
-	chorad(t, etcd, "space").Expect(t, 1, "every endpoint is etcd")
+	chorad(t, etcd, "space").Expect(t, 1, "every endpoint that responded is etcd")
 	// Every member applies a write that etcd has admitted.
 	revision := mustPut(t, connect(t, etcd), "/jobs/a", 20_000)
 	response, err := connect(t, own).Get(ctx(t), "/jobs/a")

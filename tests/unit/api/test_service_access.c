@@ -3,6 +3,7 @@
 
 #include "api/services/access.h"
 #include "api/services/lock/internal.h"
+#include "net/connection/internal.h"
 #include "net/grpc/internal.h"
 #include "node/internal.h"
 
@@ -16,6 +17,7 @@ struct world {
     struct services services;
     struct service_local local;
     struct rpc_server server;
+    struct shard thread;
     struct rpc_shard shard;
     struct call call;
     struct buf token;
@@ -39,6 +41,8 @@ static void open_world(struct world *w, struct kv *kv)
     w->services.auth_on = auth_switch(w->auth);
     w->local.services = &w->services;
     w->local.source = access_source_open(&w->services);
+    w->local.guards = access_guards_open(&w->services);
+    w->shard.shard = &w->thread;
     w->server.config.ctx = &w->services;
     w->shard.server = &w->server;
     w->shard.local = &w->local;
@@ -52,6 +56,9 @@ static void open_world(struct world *w, struct kv *kv)
 
 static void close_world(struct world *w)
 {
+    access_guards_close(w->local.guards);
+    heap_close(&w->thread.timers);
+    arena_close(&w->call.pub.arena);
     access_source_close(w->local.source);
     auth_close(w->auth);
     buf_close(&w->token);
@@ -112,7 +119,7 @@ static void everybody_is_let_in_while_it_is_off(void **state)
     assert_int_equal(access_range(&w.call.pub, text("x"), none, &access), 0);
     switch_on(&w);
     /* Nothing was asked, so nothing is over. */
-    assert_int_equal(access_ended(&access), 0);
+    assert_false(access_is_stale(&access));
     close_world(&w);
 }
 
@@ -145,10 +152,10 @@ static void it_is_over_with_the_next_change(void **state)
     call_as(&w, "u");
     assert_int_equal(access_range(&w.call.pub, text("k/"), text("k0"), &access),
                      0);
-    assert_int_equal(access_ended(&access), 0);
+    assert_false(access_is_stale(&access));
     assert_int_equal(
         auth_role_revoke(w.auth, text("r"), text("k/"), text("k0")), 0);
-    assert_int_equal(access_ended(&access), ERR_AUTH_OLD_REVISION);
+    assert_true(access_is_stale(&access));
     assert_int_equal(ask(&w, "k/1", ""), ERR_PERMISSION_DENIED);
     close_world(&w);
 }
@@ -249,6 +256,49 @@ static void a_waiter_comes_in_by_its_own_right(void **state)
     close_world(&w);
 }
 
+/* Replaces the users and roles by those of the store, as a snapshot from the leader does. */
+static void install_snapshot(struct world *w)
+{
+    struct errmsg msg;
+    struct auth *loaded;
+
+    kv_mark(w->kv);
+    kv_flush(w->kv);
+    assert_int_equal(auth_open(w->kv->store, NULL, 4, &loaded, &msg), 0);
+    auth_swap(w->auth, loaded);
+    auth_close(loaded);
+}
+
+static void a_snapshot_ends_only_the_logins_that_it_may_have_revoked(
+    void **state)
+{
+    static const struct auth_password other = {
+        .hashed = {(const uint8_t *)"b3RoZXI=", 8}};
+    struct auth_holder holder = {text("u"), true, 0};
+    struct errmsg msg;
+    struct auth *leader;
+    struct auth_tokens *tokens;
+    struct world w;
+
+    open_world(&w, *state);
+    switch_on(&w);
+    holder.since = atomic_load(auth_withdrawals(w.auth));
+    assert_int_equal(auth_loss_since(w.auth, &holder, holder.since),
+                     AUTH_LOST_NOTHING);
+    install_snapshot(&w);
+    assert_int_equal(auth_loss_since(w.auth, &holder, holder.since),
+                     AUTH_LOST_SOME);
+
+    assert_int_equal(auth_tokens_open("", 0, &tokens, &msg), 0);
+    assert_int_equal(auth_open(w.kv->store, tokens, 4, &leader, &msg), 0);
+    assert_int_equal(auth_user_set_password(leader, text("u"), other), 0);
+    auth_close(leader);
+    install_snapshot(&w);
+    assert_int_equal(auth_loss_since(w.auth, &holder, holder.since),
+                     AUTH_LOST_LOGIN);
+    close_world(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -258,6 +308,7 @@ int main(void)
         KV_TEST(each_key_is_asked_about),
         KV_TEST(weighing_asks_nobody),
         KV_TEST(a_waiter_comes_in_by_its_own_right),
+        KV_TEST(a_snapshot_ends_only_the_logins_that_it_may_have_revoked),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

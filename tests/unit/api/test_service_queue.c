@@ -80,6 +80,8 @@ static void make_world(struct world *w, struct kv *kv, uint64_t seed)
     w->services.auth_on = &w->auth_on;
     w->local.services = &w->services;
     w->local.source = access_source_open(&w->services);
+    CHECK(auth_open(kv->store, NULL, 4, &w->services.auth, NULL) == 0);
+    w->local.guards = access_guards_open(&w->services);
     w->server.config.ctx = &w->services;
     w->shard.server = &w->server;
     w->shard.local = &w->local;
@@ -439,6 +441,9 @@ static void close_world(struct world *w)
     wait_queues_close(w->local.queues);
     feed_stop(w->node.domain.feed);
     changes_close_all(&w->services);
+    access_guards_close(w->local.guards);
+    heap_close(&w->thread.timers);
+    auth_close(w->services.auth);
     access_source_close(w->local.source);
     feed_free(w->node.domain.feed);
     queue_close(&w->shard.posted);

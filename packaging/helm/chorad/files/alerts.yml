@@ -73,6 +73,14 @@ groups:
           summary: "{{ $labels.file }} on {{ $labels.instance }} expires within 14 days."
           runbook: docs/monitoring.md#choradcertificateexpiring
 
+      - alert: ChoradClientCertificateExpiring
+        expr: min by (job, user) (chorad_client_certificate_renew_within_seconds)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of the user {{ $labels.user }} of {{ $labels.job }} expires within 30 days."
+          runbook: docs/monitoring.md#choradclientcertificateexpiring
+
   - name: chorad-storage
     rules:
       - alert: ChoradSlowFsync

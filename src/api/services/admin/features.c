@@ -17,6 +17,7 @@ static void copy_features(struct arena *arena, Chorad__MemberFeatures *member,
     member->features =
         arena_alloc(arena, MEMBER_STATUS_LIST_MAX * sizeof(char *));
     member->n_features = 0;
+    member->stored_index = status->stored;
     for (const char *const *name = status->features; *name != NULL; name++)
         member->features[member->n_features++] = arena_strdup(arena, *name);
 }
@@ -61,6 +62,7 @@ static void poll_features(struct loop_job *job)
         cluster_members(node_cluster(node), &n);
 
     call->out.cluster_id = node_status(node).cluster_id;
+    call->out.applied_index = node_status(node).applied_index;
     call->out.members = arena_alloc(arena, n * sizeof(call->out.members[0]));
     for (size_t i = 0; i < n; i++) {
         Chorad__MemberFeatures *member = arena_alloc(arena, sizeof(*member));

@@ -218,6 +218,7 @@ static void log_sent(const struct snapshot_stream *s)
 static void finish_snapshot_stream(struct snapshot_stream *s, int err)
 {
     s->finished = true;
+    access_guard_close(&s->guard);
     if (err == 0)
         log_sent(s);
     /* Send the producer's message. The standard text, "request timed out",
@@ -247,6 +248,8 @@ static void pump_snapshot_stream(struct snapshot_stream *s)
         finish_snapshot_stream(s, err);
         return;
     }
+    if (!access_guard_permits(&s->guard))
+        return;
     while (!call_is_full(s->call) && take_piece(s, &piece))
         send_stream_piece(s, &piece);
     if (made && !call_is_full(s->call))
@@ -267,13 +270,27 @@ static void run_stream_turn(struct loop_task *task)
     unlock_snapshot_stream(s);
 }
 
+static void resume_snapshot_stream(struct access_guard *guard)
+{
+    pump_snapshot_stream(container_of(guard, struct snapshot_stream, guard));
+}
+
+static void end_snapshot_stream(struct access_guard *guard, int err)
+{
+    finish_snapshot_stream(container_of(guard, struct snapshot_stream, guard),
+                           err);
+}
+
 void snapshot_stream_open(struct rpc_call *call)
 {
+    static const struct access_guard_kind guarded = {
+        .resume = resume_snapshot_stream, .end = end_snapshot_stream};
     struct snapshot_stream *s = new_snapshot_stream(call);
     int err;
 
     call->state = s;
     s->turn.run = run_stream_turn;
+    access_guard_open(&s->guard, call, &guarded);
     if (call_unpack(call, &etcdserverpb__snapshot_request__descriptor) ==
             NULL ||
         !access_all(call, &s->access))
@@ -293,6 +310,7 @@ void snapshot_stream_done(struct rpc_call *call)
     struct snapshot_stream *s = call->state;
     struct store *store = node_store(s->services->node);
 
+    access_guard_close(&s->guard);
     pthread_mutex_lock(&s->lock);
     s->over = true;
     s->call = NULL;

@@ -13,6 +13,7 @@
 #define CHORAD_SERVICES_ADMIN_SNAPSHOT_RPC_H
 
 #include "internal.h"
+#include "services/access_guard.h"
 
 #include "chorad/base/units.h"
 #include "chorad/snapshot.h"
@@ -62,7 +63,9 @@ struct snapshot_stream {
     int err;     /* the producer's result */
     struct loop_task turn;
 
-    bool finished; /* shard only */
+    /* Shard only. */
+    struct access_guard guard;
+    bool finished;
 };
 
 /* ---- snapshot_rpc.c: the stream ---- */

@@ -117,8 +117,9 @@ static int run_usage(struct loop_job *job)
     struct usage_call *usage = job->state;
     int err = scan_folders(usage);
 
-    if (err == 0)
-        err = access_ended(&usage->access);
+    if (err == 0 && access_is_stale(&usage->access))
+        err = access_range(usage->call, usage->range.key, usage->range.end,
+                           &usage->access);
     if (err == 0)
         pack_usage(usage, &job->body);
     space_folders_close(&usage->folders);

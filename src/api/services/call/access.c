@@ -31,45 +31,44 @@ void access_source_close(struct access_source *source)
 
 /* ---- permission checks ---- */
 
-/* Records the result of a permission check. access_ended skips its recheck at
- * auth revision 0, which a caller without credentials has. That is safe,
- * because such a caller may read no key while auth is enabled. */
-static int end_access_check(struct access *access, const struct auth_who *who,
-                            int err)
+/* `rev` is the auth revision before the check. */
+static int end_access_check(struct access *access, uint64_t rev, int err)
 {
     if (err < 0)
         *access = (struct access){0};
     else
-        access->rev = who->rev;
+        access->rev = rev;
     return err;
 }
 
 int access_ask_range(const struct rpc_call *call, struct bytes key,
                      struct bytes end, struct access *access)
 {
+    uint64_t rev = auth_revision(services_of(call)->auth);
     struct auth_who who;
-    int err = call_identify(call, &who);
+    int err = call_identify_for_check(call, &who);
 
     if (err == 0)
         err = auth_may_read(services_of(call)->auth, &who, key, end);
-    return end_access_check(access, &who, err);
+    return end_access_check(access, rev, err);
 }
 
 int access_ask_txn(const struct rpc_call *call,
                    const Etcdserverpb__TxnRequest *req, struct access *access)
 {
+    uint64_t rev = auth_revision(services_of(call)->auth);
     struct auth_who who;
-    int err = call_identify(call, &who);
+    int err = call_identify_for_check(call, &who);
 
     if (err == 0)
         err = request_permit_txn(services_of(call)->auth, NULL, &who, req);
-    return end_access_check(access, &who, err);
+    return end_access_check(access, rev, err);
 }
 
 int access_put(const struct rpc_call *call, const Etcdserverpb__PutRequest *req)
 {
     struct auth_who who;
-    int err = call_identify(call, &who);
+    int err = call_identify_for_check(call, &who);
 
     return err < 0
                ? err
@@ -107,11 +106,9 @@ int access_keys(const struct rpc_call *call, const struct auth_who *who,
     return err;
 }
 
-int access_ask_again(const struct access *access)
+bool access_revision_changed(const struct access *access)
 {
-    return access->rev != auth_revision(access->source->services->auth)
-               ? ERR_AUTH_OLD_REVISION
-               : 0;
+    return access->rev != auth_revision(access->source->services->auth);
 }
 
 /* ---- reading ---- */

@@ -24,6 +24,16 @@ int call_identify(const struct rpc_call *call, struct auth_who *who)
     return err;
 }
 
+int call_identify_for_check(const struct rpc_call *call, struct auth_who *who)
+{
+    int err = call_identify(call, who);
+
+    if (err == 0 && who->rev != 0 &&
+        (call->token.data == NULL || !auth_signs(services_of(call)->auth)))
+        who->rev = AUTH_ANY_REVISION;
+    return err;
+}
+
 static bool require_who(struct rpc_call *call, bool root)
 {
     struct auth *auth = services_of(call)->auth;

@@ -35,12 +35,32 @@ static bool too_large(struct services *services, const struct auth_who *who,
            services->config.max_request_bytes;
 }
 
+/* An entry has the auth revision at which its caller was identified, and fails without effect
+ * if any user or role changes before it is applied. Unless that has outdated the caller's JWT,
+ * a new entry can succeed. */
+static bool was_overtaken_by_auth_change(const struct call_proposal *p)
+{
+    const struct node_request *request = &p->request;
+    struct auth_who who;
+
+    return (request->err == ERR_AUTH_OLD_REVISION ||
+            request->err == ERR_USER_EMPTY) &&
+           call_identify(p->call, &who) == 0 && who.rev > request->auth_rev &&
+           clock_mono_ns() - p->start_ns <
+               node_timeout_ns(services_of(p->call)->node);
+}
+
 static void proposal_back(struct loop_task *task)
 {
     struct call_proposal *p = container_of(task, struct call_proposal, back);
     const struct node_request *request = &p->request;
 
     proposal_queue_done(p);
+    if (was_overtaken_by_auth_change(p)) {
+        buf_close(&p->request.body);
+        rpc_await_backlog(p->call, &p->backlog);
+        return;
+    }
     p->took_ns = clock_mono_ns() - p->start_ns;
     /* The latency histogram counts an applied request as a success, even if its
      * result is an error. */

@@ -7,6 +7,7 @@
  * The call is held (rpc_hold) while a task is pending. */
 #include "range_stream.h"
 #include "services/access.h"
+#include "services/access_guard.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/pb.h"
@@ -26,6 +27,7 @@ struct range_stream {
     bool over;
     bool begun;
     struct access access;
+    struct access_guard guard;
     struct buf from; /* the next chunk's start key; empty for the first chunk */
     int64_t rev;
     int64_t header_rev; /* the current revision when the first chunk was read */
@@ -126,21 +128,44 @@ static void post_stream_turn(struct range_stream *s)
     rpc_post(s->call->shard, &s->turn);
 }
 
-/* Checks permissions once, before the first chunk. */
-static int permit_stream(struct range_stream *s)
+static struct range_stream *range_stream_of_guard(struct access_guard *guard)
 {
-    const Etcdserverpb__RangeRequest *req = &s->req;
+    return container_of(guard, struct range_stream, guard);
+}
 
-    return access_range(s->call, bytes_of(req->key.data, req->key.len),
-                        bytes_of(req->range_end.data, req->range_end.len),
-                        &s->access);
+static bool may_read_range(struct access_guard *guard,
+                           const struct auth_who *who)
+{
+    const Etcdserverpb__RangeRequest *req = &range_stream_of_guard(guard)->req;
+
+    return access_guard_may_read(guard, who, request_bytes(req->key),
+                                 request_bytes(req->range_end));
+}
+
+static void resume_range_stream(struct access_guard *guard)
+{
+    range_stream_drained(guard->call);
 }
 
 static void finish_stream(struct range_stream *s, int err)
 {
-    if (access_ended(&s->access) < 0)
-        err = ERR_AUTH_OLD_REVISION;
+    access_guard_close(&s->guard);
     rpc_finish(s->call, err);
+}
+
+static void end_range_stream(struct access_guard *guard, int err)
+{
+    finish_stream(range_stream_of_guard(guard), err);
+}
+
+static int permit_stream(struct range_stream *s)
+{
+    static const struct access_guard_kind guarded = {
+        may_read_range, resume_range_stream, end_range_stream};
+
+    access_guard_open(&s->guard, s->call, &guarded);
+    return access_range(s->call, request_bytes(s->req.key),
+                        request_bytes(s->req.range_end), &s->access);
 }
 
 static void advance_stream(struct range_stream *s)
@@ -149,11 +174,10 @@ static void advance_stream(struct range_stream *s)
     bool last = false;
 
     s->begun = true;
-    if (err < 0) {
-        rpc_finish(s->call, err);
+    if (err == 0 && !access_guard_permits(&s->guard))
         return;
-    }
-    err = next_piece(s, &last);
+    if (err == 0)
+        err = next_piece(s, &last);
     if (err < 0 || last)
         finish_stream(s, err);
     else if (!call_is_full(s->call))
@@ -247,6 +271,7 @@ void range_stream_done(struct rpc_call *call)
     struct range_stream *s = call->state;
 
     s->over = true;
+    access_guard_close(&s->guard);
     if (!s->posted)
         buf_close(&s->from);
 }

@@ -64,10 +64,11 @@ static int read_range(struct read *read, struct mvcc_reader *reader,
     if (err == ERR_TOOBIG)
         return err;
     call_observe_range(read->call, err == 0, *now_ns - begin_ns);
-    if (err == 0 && access_ended(&read->access) < 0) {
-        err = ERR_AUTH_OLD_REVISION;
+    if (err < 0 || !access_is_stale(&read->access))
+        return err;
+    err = permit_range(read);
+    if (err < 0)
         query_remainder_close(&read->response.rest);
-    }
     return err;
 }
 
@@ -167,12 +168,15 @@ static int read_txn(struct read *read, struct mvcc_reader *reader)
     struct apply_txn_reader from = {services->mvcc, reader, &call->arena};
     int err = apply_txn_begin(&from, read->req.txn, node_header(services->node),
                               read->response.out, &read->response.rest);
+    int denial = 0;
 
     call->phase_end_ns[PHASE_READ] = clock_mono_ns();
-    if (access_ended(&read->access) == 0)
+    if (access_is_stale(&read->access))
+        denial = access_txn(call, read->req.txn, &read->access);
+    if (denial == 0)
         return err;
     query_remainder_close(&read->response.rest);
-    return ERR_AUTH_OLD_REVISION;
+    return denial;
 }
 
 /* Limits the bytes of records that a transaction reads on a worker, for example

@@ -169,7 +169,7 @@ static int identify(struct keepalive *k)
         return 0;
     if (k->who == NULL)
         k->who = arena_zalloc(&k->call->arena, sizeof(*k->who));
-    err = call_identify(k->call, k->who);
+    err = call_identify_for_check(k->call, k->who);
     return err < 0 ? err : auth_is_somebody(services_of(k->call)->auth, k->who);
 }
 

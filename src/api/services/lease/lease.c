@@ -50,10 +50,7 @@ static void open_revoke(struct rpc_call *call)
 
 /* The state of a LeaseTimeToLive or LeaseLeases call. */
 struct inspection {
-    struct auth_who who; /* rev 0: auth was off */
-    /* The auth revision when the request arrived; it may differ from
-     * who.rev. */
-    uint64_t rev;
+    struct auth_who who;      /* rev 0: auth was off */
     struct lease_end *leases; /* NULL: not listed yet */
     size_t n;
     size_t checked;
@@ -70,9 +67,8 @@ static struct inspection *new_inspection(struct rpc_call *call)
         arena_zalloc(&call->arena, sizeof(*inspection));
     int err = 0;
 
-    inspection->rev = auth_revision(services_of(call)->auth);
     if (call_auth_on(call)) {
-        err = call_identify(call, &inspection->who);
+        err = call_identify_for_check(call, &inspection->who);
         if (err == 0)
             err = auth_is_somebody(services_of(call)->auth, &inspection->who);
     }
@@ -82,12 +78,12 @@ static struct inspection *new_inspection(struct rpc_call *call)
     return NULL;
 }
 
-/* Fails if the auth revision has changed, because a permission may have been
- * revoked. */
+/* Fails if the caller's JWT has become outdated during the call. */
 static int recheck(const struct rpc_call *call,
                    const struct inspection *inspection)
 {
-    return inspection->rev != auth_revision(services_of(call)->auth)
+    return inspection->who.rev != 0 &&
+                   inspection->who.rev < auth_revision(services_of(call)->auth)
                ? ERR_AUTH_OLD_REVISION
                : 0;
 }
@@ -274,7 +270,6 @@ static void check_leases(struct loop_task *task)
         node_run(services_of(call)->node, &inspection->more);
         return;
     }
-    /* Permissions may have changed between two steps. */
     if (inspection->err == 0)
         inspection->err = recheck(call, inspection);
     loop_job_start(inspection->job, false);

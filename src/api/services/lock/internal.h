@@ -21,6 +21,7 @@
 #include "key_order.h"
 
 #include "services/access.h"
+#include "services/access_guard.h"
 #include "services/changes.h"
 #include "services/lock.h"
 #include "services/range_index.h"
@@ -52,15 +53,16 @@ struct waiter {
      * queue is current and whenever that key may have changed. An update may repeat.
      * The waiter may leave inside the callback. */
     void (*update)(struct waiter *waiter, const struct queue_update *update);
-    /* Reading the store failed, or see `cancel_err`. The waiter has already left the
-     * queue. */
+    /* Reading the store failed, the caller has lost its access, or see `cancel_err`. The
+     * waiter has already left the queue. */
     void (*failed)(struct waiter *waiter, int err);
     /* Set while a candidate is pending. Unless its key turns out to be the first, it
      * fails with this error instead of waiting. */
     int cancel_err;
 
-    struct access access;     /* as of when it joined */
-    struct wait_queue *queue; /* NULL: has left */
+    struct access access;      /* as of when it joined */
+    struct access_guard guard; /* open until it leaves */
+    struct wait_queue *queue;  /* NULL: has left */
     bool pending;
     bool waited;      /* the candidate's key was not the first when it joined */
     struct list link; /* of one of the queue's lists */
@@ -68,8 +70,7 @@ struct waiter {
 
 /* Adds the waiter to the queue of [prefix, end), which is copied. Fails like
  * access_range, without adding it, if its caller may not read that range.
- * Permissions are checked only here, so the callbacks must recheck them where
- * needed. The callbacks may run before this returns. */
+ * `update` must ask the guard, and `first` must check the permissions again. The callbacks may run before this returns. */
 int wait_queue_join(struct waiter *waiter, struct bytes prefix,
                     struct bytes end);
 void wait_queue_leave(struct waiter *waiter);

@@ -1,8 +1,7 @@
 /* Implements Election.Leader and Observe, which report the head of the wait
- * queue, once or continuously. Both check permissions when they join the queue.
- * Observe checks again when the leader changes, but not for each new value of
- * one leader. An observer whose stream is full is `behind`: it skips updates,
- * and gets the current one when the stream has drained.
+ * queue, once or continuously. An observer whose stream is full is `behind`: it skips updates,
+ * and gets the current one when the stream has drained. So does one that is suspended
+ * (services/access_guard.h), when it resumes.
  *
  *   open --barrier--> in queue --update--> Leader: response
  *                         ^  \--update--> Observe: sent, if it is new
@@ -27,7 +26,6 @@ struct observer {
     bool stopping; /* the server is shutting down */
     bool over;     /* the stream has ended */
     bool behind;
-    enum { CHECKING, ALONE, FOLLOWING } state; /* Observe only; see below */
     int64_t create_rev; /* of the key that was sent last */
     int64_t mod_rev;
     uint64_t key_hash;
@@ -71,7 +69,7 @@ static void leader_update(struct waiter *waiter,
                           const struct queue_update *update)
 {
     struct rpc_call *call = waiter->call;
-    int err = access_ended(&waiter->access);
+    int err = access_guard_permits(&waiter->guard) ? 0 : ERR_PERMISSION_DENIED;
 
     wait_queue_leave(waiter);
     if (err < 0)
@@ -118,18 +116,6 @@ void leader_drain(struct rpc_call *call)
 
 /* ---- Observe ------------------------------------------------------------- */
 
-/* An observer is in one of three states:
- *
- *   CHECKING   It has handled no update yet.
- *   ALONE      There is no leader.
- *   FOLLOWING  The leader's new values are sent without a permission check.
- *
- * Permission for the prefix is checked on the first update, and whenever the
- * followed leader is gone. A denial ends the stream without an error. An
- * observer in ALONE was permitted to wait, so it is sent the first leader, and
- * permission for that key is checked only afterwards (source: etcd, which
- * watches the prefix and then the key). */
-
 static bool is_over_budget(const struct rpc_call *call)
 {
     return rpc_queued_bytes(call) > service_limits()->stream_bytes ||
@@ -145,26 +131,6 @@ static bool is_new(const struct observer *o, const struct queue_update *update)
     return update->key_hash != o->key_hash || update->mod_rev > o->mod_rev;
 }
 
-static bool is_followed(const struct observer *o,
-                        const struct queue_update *update)
-{
-    return o->state == FOLLOWING && update->create_rev == o->create_rev &&
-           update->key_hash == o->key_hash;
-}
-
-/* Checks read permission for the range. If it is denied, ends the stream
- * without an error and returns false. */
-static bool may_see(struct observer *o, struct bytes key, struct bytes end)
-{
-    struct access access;
-
-    if (access_range(o->call, key, end, &access) == 0)
-        return true;
-    wait_queue_leave(&o->waiter);
-    rpc_finish(o->call, 0);
-    return false;
-}
-
 static void send_update(struct observer *o, const struct queue_update *update)
 {
     struct rpc_piece piece;
@@ -177,37 +143,22 @@ static void send_update(struct observer *o, const struct queue_update *update)
     rpc_send(o->call, &piece, 1);
 }
 
-static void observe_nobody(struct observer *o)
-{
-    if (o->state != ALONE && may_see(o, o->prefix, o->end))
-        o->state = ALONE;
-}
-
 static void observe_update(struct waiter *waiter,
                            const struct queue_update *update)
 {
     struct observer *o = container_of(waiter, struct observer, waiter);
-    bool alone = o->state == ALONE;
 
-    if (update == NULL) {
-        observe_nobody(o);
+    if (update == NULL || !is_new(o, update) ||
+        !access_guard_permits(&waiter->guard))
         return;
-    }
-    if (!is_new(o, update))
-        return;
-    if (is_over_budget(o->call)) {
+    if (is_over_budget(o->call))
         o->behind = true;
-        return;
-    }
-    if (!alone && !is_followed(o, update) && !may_see(o, o->prefix, o->end))
-        return;
-    o->state = FOLLOWING;
-    send_update(o, update);
-    if (alone)
-        (void)may_see(o, update->key, bytes_of(NULL, 0));
+    else
+        send_update(o, update);
 }
 
-/* Runs after the read barrier, and releases the hold that observe_open took. */
+/* Runs after the read barrier, and releases the hold that observe_open took. As in etcd, a caller that may not read the
+ * prefix gets an empty stream. */
 static void observe_run(struct call_barrier *barrier, int err)
 {
     struct observer *o = container_of(barrier, struct observer, barrier);

@@ -26,6 +26,7 @@ static void move_waiters(struct list *from, struct list *to)
  * the waiter. */
 static void remove_waiter(struct waiter *waiter)
 {
+    access_guard_close(&waiter->guard);
     list_remove(&waiter->link);
     waiter->queue->waiters--;
     waiter->queue = NULL;
@@ -319,16 +320,49 @@ static void queues_on_gap(struct changes_follower *follower, int64_t from,
 
 /* ---- joining and leaving ---- */
 
+static bool may_read_queue(struct access_guard *guard,
+                           const struct auth_who *who)
+{
+    const struct waiter *waiter = container_of(guard, struct waiter, guard);
+    struct bytes prefix;
+    struct bytes end;
+
+    range_link_bounds(&waiter->queue->link, &prefix, &end);
+    return access_guard_may_read(guard, who, prefix, end);
+}
+
+static void resume_waiter(struct access_guard *guard)
+{
+    struct waiter *waiter = container_of(guard, struct waiter, guard);
+
+    if (!is_candidate(waiter))
+        wait_queue_ask(waiter);
+}
+
+static void end_waiter(struct access_guard *guard, int err)
+{
+    struct waiter *waiter = container_of(guard, struct waiter, guard);
+
+    wait_queue_leave(waiter);
+    waiter->failed(waiter, err);
+}
+
 int wait_queue_join(struct waiter *waiter, struct bytes prefix,
                     struct bytes end)
 {
-    int err = access_range(waiter->call, prefix, end, &waiter->access);
+    static const struct access_guard_kind guarded = {may_read_queue,
+                                                     resume_waiter, end_waiter};
     struct wait_queues *queues;
     struct wait_queue *queue;
     bool fresh;
+    int err;
 
-    if (err < 0)
+    access_guard_open(&waiter->guard, waiter->call, &guarded);
+    err = access_range(waiter->call, prefix, end, &waiter->access);
+    if (err < 0) {
+        access_guard_close(&waiter->guard);
         return err;
+    }
     queues = queues_of(waiter->call, &waiter->access);
     queue = find_queue(queues, prefix);
     fresh = queue == NULL;

@@ -84,7 +84,7 @@ static void send_live(struct watch_round *round)
         int64_t stopped_rev;
 
         if (i >= service_limits()->round_watchers ||
-            watch_over_budget(watcher->stream)) {
+            !watch_may_send(watcher->stream)) {
             watch_fall_behind(watcher, round->batch->events[first->event].rev);
             watcher->first = watcher->last = WATCH_NO_DELIVERY;
             continue;

@@ -4,7 +4,7 @@
  *
  *   live      events after `seen` reach it by the batches;
  *   behind    lagging, and must read the store from next_rev: it starts in the
- *             past, or its stream was too slow;
+ *             past, or its stream was too slow or suspended (access_guard.h);
  *   dead      its next revision is no longer available; the id stays reserved until the
  *             client cancels.
  *
@@ -16,6 +16,7 @@
 #ifndef CHORAD_SERVICES_WATCH_INTERNAL_H
 #define CHORAD_SERVICES_WATCH_INTERNAL_H
 
+#include "services/access_guard.h"
 #include "services/changes.h"
 #include "services/range_index.h"
 #include "services/watch.h"
@@ -65,6 +66,7 @@ struct watcher {
 struct watch_stream {
     struct rpc_call *call;
     struct watch_shard *shard;
+    struct access_guard guard;
     struct list link;   /* in the shard's `streams` */
     struct list behind; /* newest first */
     /* Its turn to lead scans (schedule.c): the revisions that are left of it, and the
@@ -184,6 +186,8 @@ struct watch_shard *watch_shard_of(const struct rpc_call *call);
 
 /* Returns whether the stream has too much unsent data to accept new events. */
 bool watch_over_budget(const struct watch_stream *stream);
+/* Returns whether the stream accepts events: it is within its budget, and not suspended. */
+bool watch_may_send(struct watch_stream *stream);
 
 struct watch_response {
     int64_t id;

@@ -40,7 +40,7 @@ void watch_large_begin(struct watch_shard *shard, int64_t rev)
     LIST_FOR_EACH (at, &shard->behind) {
         struct watch_stream *s = stream_of_behind(at);
 
-        if (watch_over_budget(s))
+        if (!watch_may_send(s))
             continue;
         LIST_FOR_EACH (link, &s->behind) {
             struct watcher *w = watcher_of_waiting(link);

@@ -30,8 +30,9 @@ void watch_respond_progress(struct watch_stream *stream)
      * is set, however, watchers lag because of a revision that the feed skipped
      * or that has many previous values. etcd would respond in these cases, so
      * the request stays pending. It also stays pending until the shard has seen
-     * its revision. */
-    if (stream->shard->changes->seen < stream->progress_rev || stream->in_gap)
+     * its revision, and while the stream is suspended. */
+    if (stream->shard->changes->seen < stream->progress_rev || stream->in_gap ||
+        !access_guard_permits(&stream->guard))
         return;
     stream->progress_rev = 0;
     if (all_synced(stream))
@@ -65,7 +66,7 @@ static size_t notify_progress(struct watch_stream *stream, uint64_t now_ns,
 {
     size_t n = 0;
 
-    for (; n < max && !watch_over_budget(stream); n++) {
+    for (; n < max && watch_may_send(stream); n++) {
         if (stream->progress_at == 0) {
             if (now_ns < stream->progress_due_ns)
                 break;

@@ -90,7 +90,7 @@ static void choose_of_stream(struct choice *choice, struct watch_stream *stream)
     struct list *link = neighbor(&stream->behind, oldest_first);
 
     while (link != &stream->behind && may_choose_more(choice) &&
-           !watch_over_budget(stream)) {
+           watch_may_send(stream)) {
         struct watcher *w = watcher_of_waiting(link);
 
         link = neighbor(link, oldest_first);

@@ -84,6 +84,11 @@ bool watch_over_budget(const struct watch_stream *stream)
             rpc_backlog(stream->call) > WATCH_BACKLOG_BYTES);
 }
 
+bool watch_may_send(struct watch_stream *stream)
+{
+    return access_guard_permits(&stream->guard) && !watch_over_budget(stream);
+}
+
 /* ---- events ---- */
 
 /* Returns whether the event creates its key. Such an event has no previous

@@ -72,9 +72,7 @@ static int64_t free_id(struct watch_stream *stream)
 }
 
 /* Returns the cancel reason if the caller may not watch the range, or else
- * NULL. As in etcd, permissions are checked only when a watcher is created, so
- * revoking them does not end the watcher. The reason is the full text of a gRPC
- * status, also as in etcd. */
+ * NULL. As in etcd, the reason is the full text of a gRPC status. */
 static const char *why_forbidden(const struct rpc_call *call, struct bytes key,
                                  struct bytes end, struct access *access)
 {
@@ -190,6 +188,7 @@ static void create_watcher(struct watch_stream *stream,
     if (key.len == 0)
         key = bytes_of(zero, 1);
     rpc_load_set_key(stream->call, key);
+    access_guard_identify(&stream->guard);
     response.cancel_reason = why_not_watched(stream, req, key, end, &access);
     if (response.cancel_reason != NULL) {
         response.id = -1;
@@ -275,10 +274,55 @@ static void on_message(struct rpc_call *call, struct bytes message)
     arena_close(&arena);
 }
 
+/* ---- withdrawn access ---- */
+
+static struct watch_stream *stream_of_guard(struct access_guard *guard)
+{
+    return container_of(guard, struct watch_stream, guard);
+}
+
+static bool may_watch_all(struct access_guard *guard,
+                          const struct auth_who *who)
+{
+    const struct map *watchers = &stream_of_guard(guard)->watchers;
+
+    for (struct map_node *node = map_each(watchers, NULL); node != NULL;
+         node = map_each(watchers, node)) {
+        const struct watcher *watcher = watcher_of_node(node);
+        struct bytes key;
+        struct bytes end;
+
+        range_link_bounds(&watcher->link, &key, &end);
+        if (watcher->state != WATCHER_DEAD &&
+            !access_guard_may_read(guard, who, key, end))
+            return false;
+    }
+    return true;
+}
+
+static void resume_watching(struct access_guard *guard)
+{
+    struct watch_stream *stream = stream_of_guard(guard);
+
+    /* A progress request waits for the watchers that fell behind meanwhile. */
+    stream->in_gap = !list_is_empty(&stream->behind);
+    watch_pin_progress(stream->pin);
+    watch_schedule(stream->shard);
+    if (stream->progress_rev != 0)
+        watch_respond_progress(stream);
+}
+
+static void end_watching(struct access_guard *guard, int err)
+{
+    rpc_finish(stream_of_guard(guard)->call, err);
+}
+
 /* ---- the stream ---- */
 
 static void open_stream(struct rpc_call *call)
 {
+    static const struct access_guard_kind guarded = {
+        may_watch_all, resume_watching, end_watching};
     struct watch_shard *shard = watch_shard_of(call);
     struct watch_stream *stream = mem_zalloc(sizeof(*stream));
 
@@ -291,6 +335,7 @@ static void open_stream(struct rpc_call *call)
     list_init(&stream->unsynced);
     list_add_first(&shard->streams, &stream->link);
     call->state = stream;
+    access_guard_open(&stream->guard, call, &guarded);
     metric_add(shard->metrics.streams, 1);
     call_end_if_leader_lost(call);
 }
@@ -341,7 +386,7 @@ static void free_stream(struct watch_stream *stream)
 
 /* Frees the watchers in steps, between which the shard's other calls run,
  * because a proxy's stream may have a million. Watchers that are not yet freed
- * keep working, but their responses are discarded. */
+ * get no events, because the guard is closed. */
 static void end_stream(struct loop_task *task)
 {
     struct watch_stream *stream = container_of(task, struct watch_stream, end);
@@ -362,6 +407,7 @@ static void on_done(struct rpc_call *call)
 {
     struct watch_stream *stream = call->state;
 
+    access_guard_close(&stream->guard);
     rpc_hold(call);
     stream->end.run = end_stream;
     end_stream(&stream->end);

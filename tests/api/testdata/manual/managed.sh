@@ -107,9 +107,19 @@ prefers_default_endpoint() {
         chorad backup now --command-timeout 1m 2>&1 | grep "no --backup-url"'
 }
 
-# gateway_login USER: logs in with the user's certificate and the file "password".
+# gateway_login USER: logs in with the certificate and the password in the user's folder.
 gateway_login() {
-    on m1 "curl -fsS --cacert certs/ca.pem --cert certs/$1.pem --key certs/$1.key \
-        https://m1:2379/v3/auth/authenticate -d '{\"name\": \"$1\", \"password\": \"'\$(cat password)'\"}'"
+    on m1 "curl -fsS --cacert $1/ca.pem --cert $1/client.pem --key $1/client.key \
+        https://m1:2379/v3/auth/authenticate -d '{\"name\": \"$1\", \"password\": \"'\$(cat $1/password)'\"}'"
     printed '"token"'
+}
+
+# Replaces m1's cluster by a member without TLS, whose root password nobody knows.
+lose_root_password() {
+    new_hosts m1
+    # shellcheck disable=SC2016 # m1 expands it
+    on m1 'unset "${!ETCDCTL_@}"
+        systemctl start chorad
+        openssl rand -hex 16 | etcdctl user add root --interactive=false
+        etcdctl auth enable'
 }

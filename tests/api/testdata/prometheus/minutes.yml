@@ -151,6 +151,18 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: '{job="chorad", instance="a"}', value: 1}]
       - {expr: *ChoradQuotaForecast, eval_time: 22m, exp_samples: []}
+  # A certificate that has expired has a negative value, and still fires.
+  - name: ChoradClientCertificateExpiring
+    interval: 1m
+    input_series:
+      - {series: 'chorad_client_certificate_renew_within_seconds{job="chorad", instance="a", user="shop"}', values: 300-60x30}
+      - {series: 'chorad_client_certificate_renew_within_seconds{job="chorad", instance="b", user="shop"}', values: 9000-60x30}
+    promql_expr_test:
+      - expr: &ChoradClientCertificateExpiring 'sum without (alertname, alertstate, severity) (ALERTS{alertname="ChoradClientCertificateExpiring", alertstate="firing"})'
+        eval_time: 9m
+        exp_samples: []
+      - {expr: *ChoradClientCertificateExpiring, eval_time: 11m, exp_samples: [{labels: '{job="chorad", user="shop"}', value: 1}]}
+
   # A prefix with a limit of 0 fires only if a client tries to write there.
   - name: ChoradSpaceLimit
     interval: 1m

@@ -1,0 +1,71 @@
+/* Defines how a cluster records its clients' certificates and their revocations. Pure.
+ *
+ * Both records are roles without permissions. Roles are replicated and restored, only root
+ * can change them, and etcd and every release can store them.
+ *
+ *   revoked-client:USER:NUMBER
+ *   client-cert:USER:NUMBER:FROM:UNTIL:user|gateway
+ *
+ * A certificate has the number of its user's latest revocation at the time of issue, as the
+ * organizational unit "chorad-revocation-NUMBER" of its subject. Without that, it has 0.
+ *
+ * Invariants
+ *   1. A certificate is revoked if its user has a revocation with a higher number. No clock
+ *      takes part in that decision.
+ *   2. A renewal keeps the subject, so it cannot revive a certificate.
+ *   3. A revocation names no key and no user record, so it outlasts the user.
+ *   4. The record of a certificate only informs about its expiry. It grants nothing. */
+#ifndef CHORAD_CREDENTIALS_H
+#define CHORAD_CREDENTIALS_H
+
+#include "chorad/base/mem.h"
+
+#define REVOCATION_ROLE_PREFIX "revoked-client:"
+#define CERTIFICATE_ROLE_PREFIX "client-cert:"
+#define REVOCATION_UNIT_PREFIX "chorad-revocation-"
+
+/* No revocation has a higher number. It is for certificates that never leave a process. */
+#define REVOCATION_NUMBER_MAX ((uint64_t)INT64_MAX)
+
+struct revocation {
+    struct bytes user;
+    uint64_t number;
+};
+
+/* Times are seconds since 1970. */
+struct certificate_record {
+    struct bytes user;
+    uint64_t number;
+    uint64_t from_s;
+    uint64_t until_s;
+    bool
+        is_gateway; /* the user is its organization, and it has no common name */
+};
+
+/* The caller frees the results. The user must not contain a zero byte. */
+char *revocation_role(struct revocation revocation);
+char *revocation_unit(uint64_t number);
+char *certificate_role(const struct certificate_record *record);
+
+/* Both return false for any other role. The user points into `role`. */
+bool revocation_parse_role(struct bytes role, struct revocation *out);
+bool certificate_parse_role(struct bytes role, struct certificate_record *out);
+/* Returns 0 for any other unit. */
+uint64_t revocation_parse_unit(const char *unit);
+
+/* Returns the number for a new revocation. It follows the clock, so that it also exceeds the
+ * numbers of revocations that a restore has lost. */
+uint64_t revocation_next_number(uint64_t latest, uint64_t now_ms);
+
+/* Writes 32 random hexadecimal digits. Not pure: it reads the kernel's random numbers. */
+#define CREDENTIALS_PASSWORD_SIZE 33
+void credentials_new_password(char out[CREDENTIALS_PASSWORD_SIZE]);
+
+/* Returns whether record `a` replaces record `b` of the same user. */
+bool certificate_is_newer(const struct certificate_record *a,
+                          const struct certificate_record *b);
+
+/* Returns whether less than 30 days, and less than a third of its lifetime, are left. */
+bool certificate_is_due(const struct certificate_record *record, int64_t now_s);
+
+#endif

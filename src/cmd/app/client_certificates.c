@@ -1,0 +1,150 @@
+/* Connects the clients' certificates with the cluster's records (chorad/credentials.h).
+ *
+ * Locks are taken in this order: the metrics registry, the table, and then the roles. */
+#include "client_certificates.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/metrics.h"
+#include "chorad/base/units.h"
+#include "chorad/certificate_table.h"
+#include "chorad/host_identity.h"
+#include "chorad/pki.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+struct client_certificates {
+    struct certificate_check check;
+    struct auth *auth;
+    pthread_mutex_t lock;
+    struct certificate_table in_use;
+};
+
+/* Hosts renew their own certificates, and commands issue theirs for one run. */
+static bool renews_itself(const struct certificate_record *record)
+{
+    return record->number == REVOCATION_NUMBER_MAX ||
+           bytes_has_prefix(record->user,
+                            bytes_of_string(HOST_IDENTITY_PREFIX));
+}
+
+static int check_client_certificate(void *arg,
+                                    const struct tls_identity *identity,
+                                    struct errmsg *msg)
+{
+    struct client_certificates *certificates = arg;
+    struct certificate_record record = pki_client_record(identity);
+
+    if (record.number < auth_revocation(certificates->auth, record.user))
+        return err_set(msg, ERR_INVALID,
+                       "the certificate of the user \"%.*s\" has been revoked; "
+                       "issue a new one with \"chorad app renew\"",
+                       (int)MIN(record.user.len, 64),
+                       (const char *)record.user.data);
+    if (renews_itself(&record))
+        return 0;
+    pthread_mutex_lock(&certificates->lock);
+    certificate_table_note_use(&certificates->in_use, &record,
+                               clock_mono_ns() / NS_PER_S);
+    pthread_mutex_unlock(&certificates->lock);
+    return 0;
+}
+
+/* ---- metrics ---- */
+
+static void add_issued_role(void *issued, struct bytes role)
+{
+    struct certificate_record record;
+
+    if (certificate_parse_role(role, &record))
+        certificate_table_note_issue(issued, &record);
+}
+
+static void add_unrevoked(struct auth *auth, struct certificate_table *to,
+                          const struct certificate_table *from)
+{
+    for (size_t i = 0; i < from->n; i++) {
+        const struct certificate_record *record = &from->entries[i].record;
+
+        if (record->number >= auth_revocation(auth, record->user))
+            certificate_table_keep_earliest(to, record);
+    }
+}
+
+static void list_expiries(struct client_certificates *certificates,
+                          bool only_due, struct metric_series_list *list)
+{
+    struct certificate_table issued = {0};
+    struct certificate_table all = {0};
+    int64_t now_s = clock_wall_s();
+
+    auth_roles_with_prefix(certificates->auth, CERTIFICATE_ROLE_PREFIX,
+                           add_issued_role, &issued);
+    add_unrevoked(certificates->auth, &all, &issued);
+    pthread_mutex_lock(&certificates->lock);
+    certificate_table_forget_unused(&certificates->in_use,
+                                    clock_mono_ns() / NS_PER_S);
+    add_unrevoked(certificates->auth, &all, &certificates->in_use);
+    pthread_mutex_unlock(&certificates->lock);
+    for (size_t i = 0; i < all.n; i++) {
+        const struct certificate_record *record = &all.entries[i].record;
+
+        if (!only_due || certificate_is_due(record, now_s))
+            metric_list_series(
+                list,
+                (struct metric_label){"user", (const char *)record->user.data},
+                (double)record->until_s - (double)now_s);
+    }
+    certificate_table_close(&issued);
+    certificate_table_close(&all);
+}
+
+static void list_all_expiries(void *arg, struct metric_series_list *list)
+{
+    list_expiries(arg, false, list);
+}
+
+static void list_due_expiries(void *arg, struct metric_series_list *list)
+{
+    list_expiries(arg, true, list);
+}
+
+struct client_certificates *client_certificates_open(struct auth *auth)
+{
+    struct client_certificates *certificates =
+        mem_zalloc(sizeof(*certificates));
+
+    certificates->check =
+        (struct certificate_check){.run = check_client_certificate,
+                                   .arg = certificates,
+                                   .changes = auth_withdrawals(auth)};
+    certificates->auth = auth;
+    pthread_mutex_init(&certificates->lock, NULL);
+    metric_list(METRIC_GAUGE, "chorad_client_certificate_expiry_seconds",
+                "Seconds until a user's certificate expires: the latest "
+                "issued, or an older one in use.",
+                list_all_expiries, certificates);
+    metric_list(
+        METRIC_GAUGE, "chorad_client_certificate_renew_within_seconds",
+        "The same, but only for the certificates that are due for renewal.",
+        list_due_expiries, certificates);
+    return certificates;
+}
+
+void client_certificates_close(struct client_certificates *certificates)
+{
+    if (certificates == NULL)
+        return;
+    metric_forget(certificates);
+    certificate_table_close(&certificates->in_use);
+    pthread_mutex_destroy(&certificates->lock);
+    free(certificates);
+}
+
+const struct certificate_check *client_certificates_check(
+    const struct client_certificates *certificates)
+{
+    return &certificates->check;
+}

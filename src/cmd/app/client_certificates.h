@@ -1,0 +1,18 @@
+/* Refuses revoked client certificates, and exports the expiry of the others. */
+#ifndef CHORAD_APP_CLIENT_CERTIFICATES_H
+#define CHORAD_APP_CLIENT_CERTIFICATES_H
+
+#include "chorad/auth.h"
+#include "chorad/connection.h"
+
+struct client_certificates;
+
+/* `auth` must outlive the result. */
+struct client_certificates *client_certificates_open(struct auth *auth);
+/* Call it after shards_close. Accepts NULL. */
+void client_certificates_close(struct client_certificates *certificates);
+
+const struct certificate_check *client_certificates_check(
+    const struct client_certificates *certificates);
+
+#endif

@@ -1,0 +1,75 @@
+/* Declares what the "chorad app" commands share.
+ *
+ * Every step can be repeated, so an interrupted command is finished by running it again. */
+#ifndef CHORAD_APPLICATIONS_INTERNAL_H
+#define CHORAD_APPLICATIONS_INTERNAL_H
+
+#include "chorad/tls.h"
+#include "cmd/applications.h"
+#include "cmd/connection.h"
+
+/* ---- session.c ---- */
+
+/* One run of a command. The cluster's state is as of its start. */
+struct app_session {
+    const struct options *options;
+    struct tool_connection connection;
+    struct admin *admin;
+    struct arena arena;
+    struct errmsg msg;
+    bool has_auth;
+    struct admin_names roles; /* all of the cluster */
+    /* Set by a step that has printed a warning, for the exit status. */
+    bool is_incomplete;
+
+    /* The application that the command names, if any. */
+    const char *name;
+    const char *shown; /* the name, as a word for a shell */
+    bool has_user;
+    struct admin_names user_roles;
+    struct admin_credentials credentials;
+};
+
+/* Connects, reads that state, calls `run`, and returns an `enum exit_code`. */
+int app_session_run(const struct options *options,
+                    int (*run)(struct app_session *s));
+
+/* Prints "Warning: ", the text and a line break. The command then exits with EXIT_DAMAGED. */
+void app_warn(struct app_session *s, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Moves the malloc'ed text into the arena. */
+const char *app_keep(struct app_session *s, char *text);
+/* Sets *out to another user that has the role with the application's name, or to NULL. */
+int app_find_sharer(struct app_session *s, const char **out);
+
+/* ---- folder.c: the files that an application gets ---- */
+
+struct app_folder {
+    const char *dir;
+    const char *password; /* NULL: none */
+    bool has_certificate;
+    struct certificate_record certificate;
+};
+
+/* Reads the folder of --out, which must be missing, empty or this application's. */
+int app_folder_read(struct app_session *s, struct app_folder *folder);
+/* Creates the folder, and writes its user. */
+int app_folder_create(struct app_session *s, const struct app_folder *folder);
+/* Writes the password, or removes the file if it is NULL. */
+int app_folder_set_password(struct app_session *s, struct app_folder *folder,
+                            const char *password);
+/* Writes the other files, and checks that the cluster accepts the credentials. */
+int app_folder_finish(struct app_session *s, const struct app_folder *folder);
+
+/* ---- grants.c: an application's permissions ---- */
+
+struct app_grants {
+    const Authpb__Permission **items;
+    size_t count;
+};
+/* Collects the permissions of all the roles, in the session's arena. */
+int app_read_grants(struct app_session *s, const struct admin_names *roles,
+                    struct app_grants *out);
+bool app_is_application(const char *user, const struct admin_names *roles);
+
+#endif

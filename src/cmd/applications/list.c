@@ -1,0 +1,263 @@
+/* Implements "chorad app list", which prints the applications as a table or as JSON. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/json_writer.h"
+#include "chorad/base/quote.h"
+#include "chorad/base/size.h"
+#include "cmd/space.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+/* One permission of an application. */
+struct listed_range {
+    struct bytes key;
+    struct bytes end;
+    bool is_prefix;
+    const char *access;
+    bool has_usage;
+    uint64_t used_bytes;
+    bool has_limit;
+    uint64_t limit_bytes;
+};
+
+struct listed_application {
+    const char *name;
+    struct admin_credentials credentials;
+    struct listed_range *ranges;
+    size_t count;
+};
+
+struct listing {
+    struct app_session *s;
+    struct listed_application *items;
+    size_t count;
+    bool lacks_usage; /* no endpoint reports it */
+};
+
+/* ---- reading ---- */
+
+static const char *access_name(Authpb__Permission__Type type)
+{
+    if (type == AUTHPB__PERMISSION__TYPE__READWRITE)
+        return "readwrite";
+    return type == AUTHPB__PERMISSION__TYPE__WRITE ? "write" : "read";
+}
+
+static int read_listed_range(struct listing *listing,
+                             const Authpb__Permission *permission,
+                             struct listed_range *range)
+{
+    struct app_session *s = listing->s;
+    int err = 0;
+
+    *range = (struct listed_range){
+        .key = bytes_of(permission->key.data, permission->key.len),
+        .end = bytes_of(permission->range_end.data, permission->range_end.len),
+        .is_prefix = admin_is_prefix(permission),
+        .access = access_name(permission->permtype)};
+    if (!range->is_prefix)
+        return 0;
+    range->has_limit =
+        admin_find_space_limit(&s->roles, range->key, &range->limit_bytes);
+    if (!listing->lacks_usage)
+        err = space_ask_used_bytes(s->admin, range->key, &range->used_bytes,
+                                   &s->msg);
+    listing->lacks_usage |= err == ERR_UNSUPPORTED;
+    range->has_usage = !listing->lacks_usage;
+    return err == ERR_UNSUPPORTED ? 0 : err;
+}
+
+static int read_listed_user(struct listing *listing, const char *user)
+{
+    struct app_session *s = listing->s;
+    struct listed_application *item = &listing->items[listing->count];
+    struct app_grants grants;
+    struct admin_names roles;
+    int err = admin_user_roles(s->admin, user, &roles, &s->msg);
+
+    if (err < 0 || !app_is_application(user, &roles))
+        return err == ERR_USER_NOT_FOUND ? 0 : err;
+    err = app_read_grants(s, &roles, &grants);
+    listing->count++;
+    *item = (struct listed_application){
+        .name = user,
+        .credentials = admin_find_credentials(&s->roles, bytes_of_string(user)),
+        .ranges =
+            arena_alloc(&s->arena, (grants.count + 1) * sizeof(*item->ranges))};
+    for (; item->count < grants.count && err == 0; item->count++)
+        err = read_listed_range(listing, grants.items[item->count],
+                                &item->ranges[item->count]);
+    return err;
+}
+
+/* Returns "none", "revoked", "expired", "due" or "valid". */
+static const char *certificate_state(
+    const struct admin_credentials *credentials)
+{
+    const struct certificate_record *record = &credentials->certificate;
+
+    if (!credentials->has_certificate)
+        return "none";
+    if (record->number < credentials->revocation)
+        return "revoked";
+    if ((int64_t)record->until_s < clock_wall_s())
+        return "expired";
+    return certificate_is_due(record, clock_wall_s()) ? "due" : "valid";
+}
+
+/* ---- the table ---- */
+
+static const char *certificate_cell(struct app_session *s,
+                                    const struct admin_credentials *credentials)
+{
+    const char *state = certificate_state(credentials);
+    char until[UTC_TEXT_SIZE];
+
+    if (strcmp(state, "none") == 0)
+        return "not recorded";
+    if (strcmp(state, "revoked") == 0)
+        return state;
+    return app_keep(
+        s, mem_printf(
+               "%s %.10s%s", strcmp(state, "expired") == 0 ? state : "until",
+               utc_format(until, (int64_t)credentials->certificate.until_s),
+               strcmp(state, "due") == 0 ? " (renew)" : ""));
+}
+
+static void print_range_cells(struct app_session *s,
+                              const struct listed_range *range)
+{
+    (void)printf(
+        "%7s  %7s  %-9s  %s",
+        range->has_usage ? app_keep(s, size_text(range->used_bytes)) : "-",
+        range->has_limit ? app_keep(s, size_text(range->limit_bytes)) : "-",
+        range->access, app_keep(s, quote_shell_text(range->key)));
+    if (range->end.len == 0)
+        (void)printf(" (one key)");
+    else if (!range->is_prefix && range->end.len == 1 &&
+             range->end.data[0] == 0)
+        (void)printf(" and all later keys");
+    else if (!range->is_prefix)
+        (void)printf(" to %s", app_keep(s, quote_shell_text(range->end)));
+    (void)putchar('\n');
+}
+
+static void print_application_table(const struct listing *listing)
+{
+    struct app_session *s = listing->s;
+    int width = (int)strlen("NAME");
+
+    for (size_t i = 0; i < listing->count; i++)
+        width = MAX(width, (int)MIN(strlen(listing->items[i].name), 40));
+    (void)printf("%-*s  %-24s  %7s  %7s  %-9s  PREFIX\n", width, "NAME",
+                 "CERTIFICATE", "USED", "LIMIT", "ACCESS");
+    for (size_t i = 0; i < listing->count; i++) {
+        const struct listed_application *item = &listing->items[i];
+
+        (void)printf("%-*s  %-24s  ", width,
+                     app_keep(s, quote_shell_text(bytes_of_string(item->name))),
+                     certificate_cell(s, &item->credentials));
+        if (item->count == 0)
+            (void)printf("%7s  %7s  none\n", "-", "-");
+        for (size_t k = 0; k < item->count; k++) {
+            (void)printf("%*s", k > 0 ? width + 28 : 0, "");
+            print_range_cells(s, &item->ranges[k]);
+        }
+    }
+}
+
+/* ---- JSON ---- */
+
+static void write_listed_range(struct json_writer *w,
+                               const struct listed_range *range)
+{
+    json_begin_object(w, NULL);
+    json_write_string(w, "access", range->access);
+    if (range->is_prefix) {
+        json_write_key(w, "prefix", "prefix64", range->key);
+    } else {
+        json_write_key(w, "key", "key64", range->key);
+        json_write_key(w, "range_end", "range_end64", range->end);
+    }
+    if (range->has_usage)
+        json_write_u64(w, "used_bytes", range->used_bytes);
+    if (range->has_limit)
+        json_write_u64(w, "limit_bytes", range->limit_bytes);
+    json_end_object(w);
+}
+
+static void write_listed_application(struct json_writer *w,
+                                     const struct listed_application *item)
+{
+    const struct certificate_record *record = &item->credentials.certificate;
+    char until[UTC_TEXT_SIZE];
+
+    json_begin_object(w, NULL);
+    json_write_string(w, "name", item->name);
+    json_write_string(w, "certificate", certificate_state(&item->credentials));
+    if (item->credentials.has_certificate) {
+        json_write_string(w, "expires",
+                          utc_format(until, (int64_t)record->until_s));
+        json_write_bool(w, "gateway", record->is_gateway);
+    }
+    json_write_u64(w, "revocation", item->credentials.revocation);
+    json_begin_array(w, "permissions");
+    for (size_t i = 0; i < item->count; i++)
+        write_listed_range(w, &item->ranges[i]);
+    json_end_array(w);
+    json_end_object(w);
+}
+
+static void print_application_json(const struct listing *listing)
+{
+    struct buf out = {0};
+    struct json_writer w = {.out = &out};
+
+    json_begin_object(&w, NULL);
+    json_write_bool(&w, "auth_enabled", listing->s->has_auth);
+    json_begin_array(&w, "applications");
+    for (size_t i = 0; i < listing->count; i++)
+        write_listed_application(&w, &listing->items[i]);
+    json_end_array(&w);
+    json_end_object(&w);
+    (void)printf("%.*s\n", (int)out.len, (const char *)out.data);
+    buf_close(&out);
+}
+
+static int list_applications(struct app_session *s)
+{
+    struct listing listing = {.s = s};
+    struct admin_names users;
+    int err = admin_list_users(s->admin, &users, &s->msg);
+
+    listing.items =
+        arena_alloc(&s->arena, (users.count + 1) * sizeof(*listing.items));
+    for (size_t i = 0; i < users.count && err == 0; i++)
+        err = read_listed_user(&listing, users.items[i]);
+    if (err < 0)
+        return err_wrap(&s->msg, err, "cannot list the applications");
+    if (strcmp(s->options->write_out, "json") == 0)
+        print_application_json(&listing);
+    else if (listing.count > 0)
+        print_application_table(&listing);
+    else
+        (void)puts(
+            "There are no applications. Add one with \"chorad app add\".");
+    if (fflush(stdout) != 0)
+        return err_set(&s->msg, ERR_IO, "cannot write to standard output");
+    if (!s->has_auth)
+        (void)fputs(
+            "Authentication is disabled, so every client has full access.\n",
+            stderr);
+    return 0;
+}
+
+int application_list_run(const struct options *options)
+{
+    if (strcmp(options->write_out, "table") != 0 &&
+        !print_knows_report(options->write_out))
+        return EXIT_BAD_USAGE;
+    return app_session_run(options, list_applications);
+}

@@ -1,0 +1,164 @@
+/* Implements "chorad app revoke" and "chorad app remove", which withdraw access. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/quote.h"
+#include "chorad/base/units.h"
+#include "chorad/member_status.h"
+#include "chorad/pki.h"
+
+#include <string.h>
+
+static bool is_own_user(struct app_session *s)
+{
+    const struct client_config *config = &s->connection.config;
+    struct certificate_record record;
+
+    return (config->user != NULL && strcmp(config->user, s->name) == 0) ||
+           (config->cert_file != NULL &&
+            pki_read_client(config->cert_file, &s->arena, &record) &&
+            bytes_cmp(record.user, bytes_of_string(s->name)) == 0);
+}
+
+static bool is_known_name(const struct app_session *s)
+{
+    return s->has_user || s->credentials.has_certificate ||
+           s->credentials.revocation > 0;
+}
+
+static int revoke_credentials(struct app_session *s)
+{
+    const struct revocation revocation = {
+        bytes_of_string(s->name),
+        revocation_next_number(s->credentials.revocation,
+                               clock_wall_ns() / NS_PER_MS)};
+
+    if (is_own_user(s))
+        return err_set(&s->msg, ERR_INVALID,
+                       "the command would lock itself out; run it as another "
+                       "user that has "
+                       "the root role");
+    s->credentials.revocation = revocation.number;
+    return admin_revoke(s->admin, &s->roles, revocation, &s->msg);
+}
+
+/* Returns whether the revocation is known to be in force. */
+static bool confirm_revocation(struct app_session *s)
+{
+    if (!s->has_auth)
+        app_warn(s, "authentication is disabled, so a client needs no user to "
+                    "read and write.");
+    if (tool_check_enforcement(s->admin, FEATURE_REVOCATIONS,
+                               "the revocation") != EXIT_OK)
+        app_warn(s,
+                 "the revocation is stored, but the old certificates of %s may "
+                 "still work "
+                 "at the members above.",
+                 s->shown);
+    return !s->is_incomplete;
+}
+
+static int revoke_application(struct app_session *s)
+{
+    bool is_known = is_known_name(s);
+    int err = revoke_credentials(s);
+
+    if (err < 0)
+        return err_wrap(&s->msg, err, "cannot revoke %s", s->shown);
+    if (!is_known)
+        app_warn(s,
+                 "there is no user %s, so check the spelling with \"chorad app "
+                 "list\". "
+                 "Certificates with that name are revoked nevertheless.",
+                 s->shown);
+    if (confirm_revocation(s))
+        (void)printf("All certificates, passwords and logins of %s are "
+                     "revoked, on all members.\n",
+                     s->shown);
+    if (s->has_user)
+        (void)printf("To issue new credentials, run: chorad app renew %s\n",
+                     s->shown);
+    if (s->has_user && !s->credentials.has_certificate &&
+        s->connection.config.cert_file != NULL)
+        (void)printf(
+            "A new certificate from your own CA needs OU=%s in its subject.\n",
+            app_keep(s, revocation_unit(s->credentials.revocation)));
+    return 0;
+}
+
+int application_revoke_run(const struct options *options)
+{
+    return app_session_run(options, revoke_application);
+}
+
+/* ---- remove ---- */
+
+/* Limits belong to prefixes, whose keys stay and which other applications may write. */
+static void print_remaining_limits(struct app_session *s,
+                                   const struct app_grants *grants)
+{
+    for (size_t i = 0; i < grants->count; i++) {
+        struct bytes key =
+            bytes_of(grants->items[i]->key.data, grants->items[i]->key.len);
+        uint64_t limit_bytes;
+
+        if (admin_find_space_limit(&s->roles, key, &limit_bytes))
+            (void)printf("A limit stays too. To remove it, run: chorad space "
+                         "limit %s none\n",
+                         app_keep(s, quote_shell_text(key)));
+    }
+}
+
+/* The revocation comes first, so that a second run knows the name without the user. */
+static int delete_application(struct app_session *s, const char **sharer)
+{
+    int err = app_find_sharer(s, sharer);
+
+    if (err == 0 && (s->has_user || admin_has_valid_record(&s->credentials)))
+        err = revoke_credentials(s);
+    if (err == 0)
+        err = admin_delete_user(s->admin, arena_strdup(&s->arena, s->name),
+                                &s->msg);
+    if (err == 0)
+        err = admin_forget_certificates(s->admin, &s->roles,
+                                        bytes_of_string(s->name), &s->msg);
+    if (err == 0 && *sharer == NULL)
+        err = admin_delete_role(s->admin, s->name, &s->msg);
+    return err;
+}
+
+static int remove_application(struct app_session *s)
+{
+    const char *sharer = NULL;
+    struct app_grants grants;
+    int err = app_read_grants(s, &s->user_roles, &grants);
+
+    if (!app_is_application(s->name, &s->user_roles))
+        err = err_set(&s->msg, ERR_INVALID,
+                      "it is an administrator; run \"chorad app revoke\", and "
+                      "then delete "
+                      "the user with etcdctl");
+    else if (!is_known_name(s))
+        err = err_set(&s->msg, ERR_NOTFOUND,
+                      "there is no such user; see \"chorad app list\". For the "
+                      "certificates "
+                      "of a deleted user, run \"chorad app revoke\"");
+    if (err == 0)
+        err = delete_application(s, &sharer);
+    if (err < 0)
+        return err_wrap(&s->msg, err, "cannot remove %s", s->shown);
+    (void)printf("The user %s is deleted%s. Its keys stay.\n", s->shown,
+                 confirm_revocation(s)
+                     ? ", and its credentials are revoked on all members"
+                     : "");
+    if (sharer != NULL)
+        (void)printf("The role %s stays, because the user %s has it.\n",
+                     s->shown, sharer);
+    print_remaining_limits(s, &grants);
+    return 0;
+}
+
+int application_remove_run(const struct options *options)
+{
+    return app_session_run(options, remove_application);
+}

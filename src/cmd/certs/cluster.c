@@ -1,0 +1,108 @@
+/* Finds the cluster that a CA belongs to, and records the certificates of its users there. */
+#include "internal.h"
+
+#include "chorad/base/file.h"
+#include "chorad/base/units.h"
+#include "chorad/managed_admin.h"
+#include "chorad/pki.h"
+
+#include <stdlib.h>
+
+#define CALL_TIMEOUT_NS ((int64_t)(3 * NS_PER_S))
+
+static int open_own_member(struct certs_cluster *cluster, const char *dir,
+                           struct errmsg *msg)
+{
+    struct managed_admin_config config = {.dir = dir,
+                                          .timeout_ns = CALL_TIMEOUT_NS};
+    struct managed_host host;
+    char *url;
+    int err = managed_host_read(dir, &host, msg);
+
+    if (err < 0)
+        return err;
+    config.endpoints = url = managed_url(host.address, host.port);
+    err = managed_admin_open(&config, &cluster->admin, msg);
+    free(url);
+    return err;
+}
+
+/* The shell's variables may be set for another cluster, which then has another CA. */
+static bool names_cluster_of(const struct options *options,
+                             const struct tls_pair *ca)
+{
+    struct buf trusted = {0};
+    bool is_same =
+        options->endpoints != tool_default_endpoints &&
+        options->cacert != NULL &&
+        file_read(options->cacert, PKI_FILE_MAX_BYTES, &trusted, NULL) == 0 &&
+        tls_extend_bundle(&trusted, bytes_of(ca->cert.data, ca->cert.len));
+
+    buf_close(&trusted);
+    return is_same ||
+           tool_is_from_flag(options->endpoints, "ETCDCTL_ENDPOINTS");
+}
+
+static int open_endpoints(struct certs_cluster *cluster,
+                          const struct options *options, struct errmsg *msg)
+{
+    int err = tool_connection_init(&cluster->connection, options, msg);
+
+    if (err < 0)
+        return err;
+    cluster->admin = tool_connection_admin(&cluster->connection);
+    return admin_connect_configured(cluster->admin, msg);
+}
+
+void certs_cluster_open(struct certs_cluster *cluster,
+                        const struct options *options,
+                        const struct tls_pair *ca)
+{
+    const char *dir = certs_ca_dir(options);
+    struct errmsg msg = {""};
+    int err;
+
+    *cluster = (struct certs_cluster){0};
+    if (managed_file_exists(dir, MANAGED_HOST))
+        err = open_own_member(cluster, dir, &msg);
+    else if (names_cluster_of(options, ca))
+        err = open_endpoints(cluster, options, &msg);
+    else
+        return;
+    if (err == 0)
+        err = admin_list_roles(cluster->admin, &cluster->roles, &msg);
+    if (err == 0)
+        err = admin_list_users(cluster->admin, &cluster->users, &msg);
+    cluster->is_known = err == 0;
+    if (err < 0)
+        (void)fprintf(
+            stderr,
+            "Warning: cannot check the users and revocations, or record the "
+            "expiry in the cluster: %s\n",
+            msg.text);
+}
+
+void certs_cluster_close(struct certs_cluster *cluster)
+{
+    admin_close(cluster->admin);
+    tool_connection_close(&cluster->connection);
+}
+
+/* A host renews its own certificates, and a name without a user may be misspelled. */
+void certs_cluster_record(struct certs_cluster *cluster,
+                          const struct certificate_record *record)
+{
+    char *user = mem_printf("%.*s", (int)record->user.len,
+                            (const char *)record->user.data);
+    char host[MANAGED_NAME_SIZE];
+    struct errmsg msg = {""};
+
+    if (admin_names_have(&cluster->users, user) &&
+        !host_identity_parse(user, host) &&
+        admin_record_certificate(cluster->admin, &cluster->roles, record,
+                                 &msg) < 0)
+        (void)fprintf(stderr,
+                      "Warning: cannot record the expiry in the cluster: %s\n",
+                      msg.text);
+    free(user);
+}

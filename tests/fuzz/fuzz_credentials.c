@@ -1,0 +1,63 @@
+/* Parses a host's file of revocations, and each of its lines as any record of credentials. */
+#include "chorad/base/check.h"
+#include "chorad/certificate_table.h"
+#include "chorad/managed.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_revocation(struct revocation revocation)
+{
+    char *role = revocation_role(revocation);
+    char *unit = revocation_unit(revocation.number);
+    struct revocation again;
+
+    CHECK(revocation_parse_role(bytes_of_string(role), &again));
+    CHECK(bytes_cmp(again.user, revocation.user) == 0);
+    CHECK(again.number == revocation.number);
+    CHECK(revocation_parse_unit(unit) == revocation.number);
+    free(role);
+    free(unit);
+}
+
+static void check_certificate(const struct certificate_record *record)
+{
+    char *role = certificate_role(record);
+    struct certificate_record again;
+
+    CHECK(certificate_parse_role(bytes_of_string(role), &again));
+    CHECK(bytes_cmp(again.user, record->user) == 0);
+    CHECK(again.number == record->number && again.from_s == record->from_s &&
+          again.until_s == record->until_s &&
+          again.is_gateway == record->is_gateway);
+    free(role);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct certificate_table table = {0};
+    struct bytes text = bytes_of(data, size);
+    struct certificate_record record;
+    struct revocation revocation;
+
+    while (managed_next_revocation(&text, &revocation))
+        check_revocation(revocation);
+    for (size_t at = 0, len; at < size; at += len + 1) {
+        const uint8_t *end = memchr(data + at, '\n', size - at);
+
+        len = end != NULL ? (size_t)(end - data) - at : size - at;
+        if (revocation_parse_role(bytes_of(data + at, len), &revocation))
+            check_revocation(revocation);
+        if (!certificate_parse_role(bytes_of(data + at, len), &record))
+            continue;
+        check_certificate(&record);
+        certificate_table_note_issue(&table, &record);
+    }
+    for (size_t i = 1; i < table.n; i++)
+        CHECK(bytes_cmp(table.entries[i - 1].record.user,
+                        table.entries[i].record.user) < 0);
+    certificate_table_close(&table);
+    return 0;
+}

@@ -1,0 +1,86 @@
+/* Tests the records of credentials, and the table of certificates in use. */
+#include "chorad/certificate_table.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define DAY_S ((uint64_t)24 * 3600)
+
+static void other_roles_are_no_records(void **state)
+{
+    static const char *const roles[] = {
+        "revoked-client:",           "revoked-client:7",
+        "revoked-client::7",         "revoked-client:a:",
+        "revoked-client:a:-7",       "revoked-client:a:9223372036854775808",
+        "revoked-peer:a:7",          "client-cert:a:0:1:2",
+        "client-cert:a:0:1:2:other", "client-cert:0:1:2:user"};
+    struct certificate_record record;
+    struct revocation revocation;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(roles) / sizeof(roles[0]); i++) {
+        assert_false(
+            revocation_parse_role(bytes_of_string(roles[i]), &revocation));
+        assert_false(
+            certificate_parse_role(bytes_of_string(roles[i]), &record));
+    }
+    assert_true(revocation_parse_role(bytes_of_string("revoked-client:a:1:7"),
+                                      &revocation));
+    assert_int_equal(bytes_cmp(revocation.user, bytes_of_string("a:1")), 0);
+    assert_int_equal(revocation.number, 7);
+}
+
+static void a_revocation_is_higher_even_if_the_clock_is_behind(void **state)
+{
+    (void)state;
+    assert_int_equal(revocation_next_number(0, 1000), 1000);
+    assert_int_equal(revocation_next_number(1000, 1000), 1001);
+    assert_int_equal(revocation_next_number(5000, 1000), 5001);
+}
+
+static void a_short_certificate_is_due_in_its_last_third(void **state)
+{
+    const struct certificate_record year = {.until_s = 365 * DAY_S};
+    const struct certificate_record three_days = {.until_s = 3 * DAY_S};
+
+    (void)state;
+    assert_false(certificate_is_due(&year, 334 * DAY_S));
+    assert_true(certificate_is_due(&year, 336 * DAY_S));
+    assert_false(certificate_is_due(&three_days, 2 * DAY_S - 1));
+    assert_true(certificate_is_due(&three_days, 2 * DAY_S + 1));
+}
+
+static void an_old_certificate_counts_while_it_is_used(void **state)
+{
+    const struct certificate_record old = {.user = bytes_of_string("app"),
+                                           .until_s = 100};
+    const struct certificate_record new = {.user = old.user, .until_s = 200};
+    struct certificate_table table = {0};
+
+    (void)state;
+    certificate_table_note_use(&table, &new, 1000);
+    certificate_table_note_use(&table, &old, 1000);
+    certificate_table_note_use(&table, &new, 1000 + CERTIFICATE_REPLACED_S - 1);
+    assert_int_equal(table.entries[0].record.until_s, 100);
+    certificate_table_note_use(&table, &new, 2000);
+    assert_int_equal(table.entries[0].record.until_s, 200);
+    certificate_table_forget_unused(&table, 2000 + DAY_S);
+    assert_int_equal(table.n, 1);
+    certificate_table_forget_unused(&table, 2000 + CERTIFICATE_UNUSED_S);
+    assert_int_equal(table.n, 0);
+    certificate_table_close(&table);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(other_roles_are_no_records),
+        cmocka_unit_test(a_revocation_is_higher_even_if_the_clock_is_behind),
+        cmocka_unit_test(a_short_certificate_is_due_in_its_last_third),
+        cmocka_unit_test(an_old_certificate_counts_while_it_is_used),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
