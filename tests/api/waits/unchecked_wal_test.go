@@ -116,7 +116,7 @@ func TestUncheckedWALWithOnlyTheFounders(t *testing.T) {
 	founders, err := os.ReadFile(segments[0])
 	harness.Must(t, err)
 	harness.Must(t, cluster.Run())
-	harness.Await(t, "the history ID", func() bool { return identityHas(t, second, "history=[0-9a-f]{8}") })
+	harness.Await(t, "the history ID", func() bool { return identityHas(t, second, "history=0*[1-9a-f]") })
 
 	sound, damaged, stale := loseTailAndStore(t, cluster)
 	harness.Must(t, os.WriteFile(segments[0], founders, 0o600))
