@@ -97,6 +97,9 @@ int admin_check_feature(struct admin *admin, const char *feature,
                         struct admin_verdict **out, size_t *count,
                         struct errmsg *msg);
 
+/* Returns false if the endpoint uses JWTs, or if it does not report its kind of token. */
+bool admin_uses_simple_tokens(struct admin *admin);
+
 struct admin_names {
     char **items;
     size_t count;

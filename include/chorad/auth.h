@@ -196,6 +196,9 @@ void auth_expire_tokens(struct auth *auth, uint64_t mono_ns);
 int auth_enable(struct auth *auth);
 /* Disables auth and invalidates all simple tokens. */
 void auth_disable(struct auth *auth);
+/* For restored data: raises the auth revision above that of the JWTs that were issued after the
+ * backup. They would otherwise count as current, even if their users have been revoked. */
+void auth_outdate_lost_tokens(struct auth *auth, uint64_t now_ms);
 
 /* A SHA-256. */
 struct auth_digest {

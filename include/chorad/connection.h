@@ -206,6 +206,9 @@ bool connection_is_closing(const struct connection *connection);
 void *connection_state(const struct connection *connection);
 /* Returns the remote address, "127.0.0.1:40312". The connection owns it. */
 const char *connection_peer(struct connection *connection);
+/* Returns false, and aborts the connection, if the client's certificate has been revoked. Also
+ * returns false for a connection that is already aborted. */
+bool certificate_check_passes(struct connection *connection);
 /* Writes the local address, or "" on failure. Makes a system call. */
 void connection_local_address(const struct connection *connection, char *out,
                               size_t size);

@@ -190,6 +190,10 @@ const atomic_bool *rpc_cancel_flag(const struct rpc_call *call);
  * this unary call, has taken effect; see connection_await_backlog. */
 void rpc_await_backlog(struct rpc_call *call, struct backlog_wait *wait);
 
+/* True if the call's connection is being aborted, which this function does if the client's
+ * certificate has been revoked. */
+bool rpc_is_cut_off(struct rpc_call *call);
+
 /* Returns the unsent response bytes of all calls on this call's connection. */
 size_t rpc_backlog(const struct rpc_call *call);
 

@@ -108,6 +108,7 @@ struct options {
     uint64_t to_revision;
     uint64_t until_revision;
     uint64_t days;
+    uint64_t revocation;
     uint64_t rev;
     uint64_t bump_revision;
     bool skip_hash_check;
@@ -121,6 +122,7 @@ struct options {
     bool gateway;
     bool read_only;
     bool new_password;
+    bool check;
     bool yes;
     bool help;
     char **args; /* positional arguments */
@@ -174,6 +176,7 @@ struct options {
 #define F_APP_ISSUE FLAG_GROUP(39)
 #define F_APP_ADD FLAG_GROUP(40)
 #define F_APP_RENEW FLAG_GROUP(41)
+#define F_APP_REVOKE FLAG_GROUP(42)
 
 struct flag_info {
     uint64_t flag; /* its group */

@@ -128,7 +128,7 @@ struct client_certificates *client_certificates_open(struct auth *auth)
                 list_all_expiries, certificates);
     metric_list(
         METRIC_GAUGE, "chorad_client_certificate_renew_within_seconds",
-        "The same, but only for the certificates that are due for renewal.",
+        "Seconds until a user's certificate expires, if it is due for renewal.",
         list_due_expiries, certificates);
     return certificates;
 }

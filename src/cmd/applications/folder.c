@@ -83,7 +83,8 @@ int app_folder_read(struct app_session *s, struct app_folder *folder)
     err = read_text_file(s, folder_path(s, folder, "user"), &user);
     if (err < 0 || user == NULL)
         return err < 0 ? err : require_empty_dir(s, folder->dir);
-    if (strcmp(user, s->name) != 0)
+    if (bytes_cmp(bytes_of_string(user), trim_text(bytes_of_string(s->name))) !=
+        0)
         return err_set(
             &s->msg, ERR_EXISTS,
             "%s belongs to another user, so nothing was changed; pass a new "

@@ -47,8 +47,11 @@ static int open_issuer(struct issuer *is, struct app_session *s)
     err = certs_lifetime(s->options, &is->lifetime_s, &s->msg);
     if (err == 0)
         err = app_folder_read(s, &is->folder);
-    is->is_gateway = s->options->gateway ||
-                     (known->has_certificate && known->certificate.is_gateway);
+    is->is_gateway =
+        s->options->gateway ||
+        (is->folder.has_certificate
+             ? is->folder.certificate.is_gateway
+             : known->has_certificate && known->certificate.is_gateway);
     if (err == 0 && !is->has_ca && known->has_certificate)
         return err_set(
             &s->msg, ERR_INVALID,
@@ -141,6 +144,49 @@ static void print_folder(const struct issuer *is)
 
 /* ---- add ---- */
 
+static bool is_requested(const struct app_session *s,
+                         const Authpb__Permission *permission)
+{
+    const struct flag_list *prefixes = &s->options->prefixes;
+    struct bytes key = bytes_of(permission->key.data, permission->key.len);
+
+    for (size_t i = 0; i < prefixes->count; i++)
+        if (admin_is_prefix(permission) &&
+            bytes_cmp(key, bytes_of_string(prefixes->items[i])) == 0)
+            return true;
+    return false;
+}
+
+static int count_other_grants(struct app_session *s,
+                              const struct admin_names *roles, size_t *count)
+{
+    struct app_grants grants;
+    int err = app_read_grants(s, roles, &grants);
+
+    *count = 0;
+    for (size_t i = 0; i < grants.count; i++)
+        *count += !is_requested(s, grants.items[i]);
+    return err;
+}
+
+/* A role can be left from a deleted user, or from an interrupted run of this command. */
+static int check_unassigned_role(struct app_session *s)
+{
+    char *name = arena_strdup(&s->arena, s->name);
+    size_t others = 0;
+    int err = 0;
+
+    if (!admin_names_have(&s->user_roles, name))
+        err = count_other_grants(s, &(struct admin_names){&name, 1}, &others);
+    if (err == 0 && others > 0)
+        return err_set(&s->msg, ERR_EXISTS,
+                       "the role %s exists, and would give the application "
+                       "other permissions too; "
+                       "choose another name, or run \"etcdctl role delete %s\"",
+                       s->shown, s->shown);
+    return err;
+}
+
 static int check_addition(struct app_session *s)
 {
     const char *sharer;
@@ -157,7 +203,7 @@ static int check_addition(struct app_session *s)
             "the user %s has the role %s, and would get the same access; "
             "choose another name",
             sharer, s->shown);
-    return err;
+    return err < 0 ? err : check_unassigned_role(s);
 }
 
 static int grant_prefixes(struct app_session *s)
@@ -185,7 +231,8 @@ static int limit_prefixes(struct app_session *s, uint64_t *limit_bytes)
     return err;
 }
 
-static void print_access(struct app_session *s, uint64_t limit_bytes)
+static void print_access(struct app_session *s, uint64_t limit_bytes,
+                         size_t other_grants)
 {
     const struct flag_list *prefixes = &s->options->prefixes;
 
@@ -199,7 +246,10 @@ static void print_access(struct app_session *s, uint64_t limit_bytes)
         (void)printf(", with a limit of %s%s",
                      app_keep(s, size_text(limit_bytes)),
                      prefixes->count > 1 ? " each" : "");
-    (void)puts(".");
+    (void)puts(
+        other_grants > 0
+            ? ". It keeps its other permissions; see \"chorad app list\"."
+            : ".");
 }
 
 /* A new password would lock out the application that has the present one. */
@@ -236,12 +286,15 @@ static int add_credentials(struct issuer *is)
 static int add_application(struct app_session *s)
 {
     uint64_t limit_bytes = 0;
+    size_t other_grants = 0;
     struct issuer is;
     int err = open_issuer(&is, s);
     bool writes_folder = err == 0 && !has_unknown_password(&is);
 
     if (err == 0)
         err = check_addition(s);
+    if (err == 0)
+        err = count_other_grants(s, &s->user_roles, &other_grants);
     if (err == 0 && writes_folder)
         err = add_credentials(&is);
     if (err == 0 && s->options->limit != NULL)
@@ -253,7 +306,7 @@ static int add_application(struct app_session *s)
     tls_pair_close(&is.ca);
     if (err < 0)
         return err_wrap(&s->msg, err, "cannot add %s", s->shown);
-    print_access(s, limit_bytes);
+    print_access(s, limit_bytes, other_grants);
     if (writes_folder)
         print_folder(&is);
     else
@@ -358,6 +411,11 @@ static int renew_application(struct app_session *s)
     if (needs_password(&is) && is.folder.password == NULL)
         (void)puts("Its password is unchanged, so add the file \"password\" "
                    "from its old folder.");
+    if (!app_is_application(s->name, &s->user_roles))
+        app_warn(s,
+                 "%s is an administrator, so these credentials give full "
+                 "access to the cluster.",
+                 s->shown);
     return 0;
 }
 

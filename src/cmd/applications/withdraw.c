@@ -50,11 +50,12 @@ static bool confirm_revocation(struct app_session *s)
                     "read and write.");
     if (tool_check_enforcement(s->admin, FEATURE_REVOCATIONS,
                                "the revocation") != EXIT_OK)
-        app_warn(s,
-                 "the revocation is stored, but the old certificates of %s may "
-                 "still work "
-                 "at the members above.",
-                 s->shown);
+        app_warn(
+            s,
+            "the revocation is stored, but the old certificates of %s may "
+            "still work at the members above. To check again without "
+            "revoking newer credentials, run: chorad app revoke %s --check",
+            s->shown, s->shown);
     return !s->is_incomplete;
 }
 
@@ -86,9 +87,24 @@ static int revoke_application(struct app_session *s)
     return 0;
 }
 
+static int check_revocation(struct app_session *s)
+{
+    if (s->credentials.revocation == 0)
+        return err_set(&s->msg, ERR_NOTFOUND,
+                       "the cluster has no revocation of %s; to make one, run "
+                       "the command without --check",
+                       s->shown);
+    if (confirm_revocation(s))
+        (void)printf(
+            "The latest revocation of %s is in force on all members.\n",
+            s->shown);
+    return 0;
+}
+
 int application_revoke_run(const struct options *options)
 {
-    return app_session_run(options, revoke_application);
+    return app_session_run(options, options->check ? check_revocation
+                                                   : revoke_application);
 }
 
 /* ---- remove ---- */

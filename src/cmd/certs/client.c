@@ -101,7 +101,9 @@ static int issue_for_user(const struct options *options,
     if (!options->gateway)
         warn_of_administrator(&cluster, certs_ca_dir(options), user);
     record.number =
-        admin_find_credentials(&cluster.roles, record.user).revocation;
+        cluster.is_known
+            ? admin_find_credentials(&cluster.roles, record.user).revocation
+            : options->revocation;
     err = pki_issue_client(options->out, user, &record, lifetime_s, ca, msg);
     if (err == 0)
         certs_cluster_record(&cluster, &record);

@@ -74,6 +74,8 @@ void certs_cluster_open(struct certs_cluster *cluster,
     if (err == 0)
         err = admin_list_users(cluster->admin, &cluster->users, &msg);
     cluster->is_known = err == 0;
+    cluster->takes_records =
+        err == 0 && admin_uses_simple_tokens(cluster->admin);
     if (err < 0)
         (void)fprintf(
             stderr,
@@ -88,7 +90,8 @@ void certs_cluster_close(struct certs_cluster *cluster)
     tool_connection_close(&cluster->connection);
 }
 
-/* A host renews its own certificates, and a name without a user may be misspelled. */
+/* A host renews its own certificates, and a name without a user may be misspelled. The record
+ * also decides which kind of certificate "chorad app renew" issues, so it keeps its kind. */
 void certs_cluster_record(struct certs_cluster *cluster,
                           const struct certificate_record *record)
 {
@@ -96,8 +99,12 @@ void certs_cluster_record(struct certs_cluster *cluster,
                             (const char *)record->user.data);
     char host[MANAGED_NAME_SIZE];
     struct errmsg msg = {""};
+    const struct admin_credentials known =
+        admin_find_credentials(&cluster->roles, record->user);
 
-    if (admin_names_have(&cluster->users, user) &&
+    if (cluster->takes_records && admin_names_have(&cluster->users, user) &&
+        (!known.has_certificate ||
+         known.certificate.is_gateway == record->is_gateway) &&
         !host_identity_parse(user, host) &&
         admin_record_certificate(cluster->admin, &cluster->roles, record,
                                  &msg) < 0)

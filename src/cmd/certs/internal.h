@@ -25,6 +25,8 @@ bool certs_has_file(const char *dir, const char *name, const char *extension);
 /* The lists are empty unless `is_known`. */
 struct certs_cluster {
     bool is_known;
+    /* A record is a role, so adding one would outdate the JWTs of all clients. */
+    bool takes_records;
     struct admin_names roles;
     struct admin_names users;
     struct admin *admin;

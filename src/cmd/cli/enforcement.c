@@ -30,15 +30,14 @@ int tool_check_enforcement(struct admin *admin, const char *feature,
         else if (verdicts[i].support == ADMIN_UNKNOWN)
             (void)fprintf(stderr,
                           "Warning: the member %s did not respond, so it is "
-                          "not known to enforce %s. Run the command again when "
-                          "it is up.\n",
+                          "not known to enforce %s. It learns of it when it "
+                          "catches up.\n",
                           name, what);
         else if (verdicts[i].support == ADMIN_LAGS)
             (void)fprintf(
                 stderr,
-                "Warning: the member %s has not stored %s yet, because it lags "
-                "or is "
-                "cut off. Run \"chorad doctor\", or stop that member.\n",
+                "Warning: the member %s has not stored %s yet. It lags or is "
+                "cut off, or a backup tool is reading its data directory.\n",
                 name, what);
         if (verdicts[i].support != ADMIN_ENFORCES)
             code = EXIT_DAMAGED;

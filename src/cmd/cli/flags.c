@@ -70,6 +70,8 @@ const struct flag_info tool_flags[] = {
      "Limit each prefix to this size, as \"chorad space limit\" does."},
     {F_APP_RENEW, "new-password", 0, FLAG_IS_BOOL, AT(new_password), NULL, NULL,
      "Also replace the password of a gateway client, at once."},
+    {F_APP_REVOKE, "check", 0, FLAG_IS_BOOL, AT(check), NULL, NULL,
+     "Revoke nothing. Check that all members enforce the latest revocation."},
     {F_APP_ISSUE, "out", 0, FLAG_IS_TEXT, AT(folder), "DIR", NULL,
      "The application's folder. The default is its name."},
     {F_APP_ISSUE, "days", 0, FLAG_IS_NUMBER, AT(days), "N", "365",
@@ -90,6 +92,9 @@ const struct flag_info tool_flags[] = {
      NULL, NULL,
      "Omit the common name, as clients of the JSON gateway need, such as\n"
      "Patroni and etcd3gw. The client then logs in with a password."},
+    {F_CERTS_CLIENT, "revocation", 0, FLAG_IS_NUMBER, AT(revocation), "NUMBER",
+     NULL,
+     "Number of the user's latest revocation, if the cluster cannot be asked."},
     {F_CA_DIR, "ca-dir", 0, FLAG_IS_TEXT, AT(ca_dir), "DIR", NULL,
      "Directory of ca.pem and ca.key. The default is --out if it has them, or\n"
      "else /etc/chorad/cluster."},

@@ -4,7 +4,9 @@
 #include "restore.h"
 
 #include "chorad/auth.h"
+#include "chorad/base/clock.h"
 #include "chorad/base/quote.h"
+#include "chorad/base/units.h"
 
 #include <stdlib.h>
 
@@ -133,6 +135,7 @@ int restore_secure_store(struct store *store, const char *identity,
     /* A new root user gets a random password, because a user that is created
      * without a password can never be given one. */
     managed_random(password);
+    auth_outdate_lost_tokens(auth, clock_wall_ns() / NS_PER_MS);
     err = revoke_stored_hosts(auth);
     if (err == 0)
         err = keep_stored_revocations(auth, known);

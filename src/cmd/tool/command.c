@@ -266,9 +266,8 @@ const struct command tool_commands[] = {
      "give an application access to some prefixes",
      "Creates a user and a role of that name, and writes a folder with the\n"
      "endpoints and a certificate, or a password if there is no CA. Run it\n"
-     "again to add prefixes. Exit status: 0 success, 1 failure, 3 it is "
-     "added,\n"
-     "but see the warning.",
+     "again to add prefixes. Exit status: 0 success, 1 failure, 3 the\n"
+     "application was added, but the command has printed a warning.",
      application_add_run},
     {"app list", "", 0, 0, F_REPORT_OUT | F_CONNECTION | F_OWN_MEMBER,
      "list the applications with their prefixes, space and certificates",
@@ -280,15 +279,15 @@ const struct command tool_commands[] = {
      "It works on any member's host, and needs no old files. An old "
      "certificate\n"
      "works until it expires or is revoked, but an old password ends at once.\n"
-     "Exit status: 0 success, 1 failure, 3 the cluster did not accept them.",
+     "Exit status: 0 success, 1 failure, 3 the command has printed a warning.",
      application_renew_run},
-    {"app revoke", "<name>", 1, 1, F_CONNECTION | F_OWN_MEMBER,
+    {"app revoke", "<name>", 1, 1, F_APP_REVOKE | F_CONNECTION | F_OWN_MEMBER,
      "invalidate all of a user's certificates, passwords and logins",
      "The members close their connections, and refuse them from now on. The\n"
      "user keeps its permissions; \"chorad app renew\" issues new "
      "credentials.\n"
-     "Exit status: 0 all members enforce it, 1 failure, 3 it is stored, but\n"
-     "see the warning.",
+     "Exit status: 0 all members enforce the revocation, 1 failure, 3 the\n"
+     "revocation is stored, but the command has printed a warning.",
      application_revoke_run},
     {"app remove", "<name>", 1, 1, F_CONNECTION | F_OWN_MEMBER,
      "revoke an application, and delete its user and its role",
@@ -310,7 +309,7 @@ const struct command tool_commands[] = {
      "managed host, or with --endpoints, it warns if the user is missing or "
      "an\n"
      "administrator, and records the expiry. After \"chorad app revoke\", the\n"
-     "certificate is valid only if the command has reached the cluster.",
+     "command needs the cluster or --revocation to issue a valid certificate.",
      certs_client_run},
     {"certs", "", 0, 0, F_CERTS | F_CERTS_MEMBERS,
      "generate TLS certificates for a cluster",

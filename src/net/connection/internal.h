@@ -192,8 +192,6 @@ struct shards {
 
 /* Call it after secure_open. It may abort the connection. */
 void certificate_check_begin(struct connection *connection);
-/* Returns false if the connection is aborted, for example because of its certificate. */
-bool certificate_check_passes(struct connection *connection);
 
 /* ---- event_loop.c: the loop of a shard ------------------------------------- */
 

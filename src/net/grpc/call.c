@@ -118,6 +118,14 @@ void rpc_await_backlog(struct rpc_call *pub, struct backlog_wait *wait)
         wait->then(wait);
 }
 
+bool rpc_is_cut_off(struct rpc_call *pub)
+{
+    const struct call *call = call_of(pub);
+    struct connection *connection = call->transport->connection(call);
+
+    return connection != NULL && !certificate_check_passes(connection);
+}
+
 /* ---- starting a call ------------------------------------------------- */
 
 static void open_link(struct call *call)

@@ -24,6 +24,13 @@ static int call_features(struct admin *admin,
     return err;
 }
 
+bool admin_uses_simple_tokens(struct admin *admin)
+{
+    const Chorad__FeaturesResponse *response;
+
+    return call_features(admin, &response) == 0 && !response->uses_jwts;
+}
+
 /* An advertised URL must not get the password in plain text, unless the endpoints did. */
 static bool would_expose_password(const struct client_config *config,
                                   const char *url)

@@ -126,7 +126,7 @@ void auth_narrow_role(struct auth *auth, struct bytes role);
 /* Records the revocation that the role is, if any. */
 void auth_note_new_role(struct auth *auth, struct bytes role);
 /* Sets the stamps of users that a snapshot has brought in place of `before`. */
-void auth_carry_stamps(struct auth *auth, const struct named_list *before);
+void auth_carry_stamps(struct auth *auth, const struct auth *before);
 
 /* ---- store.c ---- */
 

@@ -56,17 +56,31 @@ uint64_t auth_revision(const struct auth *auth)
     return atomic_load(&auth->revision);
 }
 
-void auth_bump(struct auth *auth)
+/* Users identified at an older revision must be identified again; see auth_may_read. */
+static void raise_auth_revision(struct auth *auth, uint64_t by)
 {
-    /* Users identified at an older revision must be identified again; see
-     * auth_may_read. */
-    uint64_t rev = auth_revision(auth) + 1;
+    uint64_t rev = auth_revision(auth) + by;
     uint8_t value[8];
 
     be_put_u64(value, rev);
     store_put(auth->store, STORE_AUTH, text_key(key_revision),
               bytes_of(value, sizeof(value)));
     atomic_store(&auth->revision, rev);
+}
+
+void auth_bump(struct auth *auth)
+{
+    raise_auth_revision(auth, 1);
+}
+
+/* The time in milliseconds exceeds any revision of the lost changes, even one that an earlier
+ * restore of the same backup has set. */
+void auth_outdate_lost_tokens(struct auth *auth, uint64_t now_ms)
+{
+    auth_lock_write(auth);
+    raise_auth_revision(
+        auth, now_ms > auth_revision(auth) ? now_ms - auth_revision(auth) : 1);
+    auth_unlock(auth);
 }
 
 /* ---- startup ---- */
@@ -198,7 +212,7 @@ void auth_swap(struct auth *auth, struct auth *with)
     swap_lists(&auth->roles, &with->roles);
     atomic_store(&auth->revision, auth_revision(with));
     atomic_store(&auth->enabled, auth_enabled(with));
-    auth_carry_stamps(auth, &with->users);
+    auth_carry_stamps(auth, with);
     if (auth_revision(auth) == 0)
         auth_bump(auth);
     auth_unlock(auth);

@@ -45,20 +45,23 @@ void auth_note_new_role(struct auth *auth, struct bytes role)
         user->stamps.revoked_at = count;
 }
 
-/* A snapshot does not show what has happened to a user. An unchanged hash, which is salted,
- * proves that the user was neither created again nor revoked. */
-void auth_carry_stamps(struct auth *auth, const struct named_list *before)
+/* A snapshot does not show whether a user was created again or has changed its password. This
+ * assumes the latter, which must end no call. */
+void auth_carry_stamps(struct auth *auth, const struct auth *before)
 {
     auth_narrow_all(auth);
     for (size_t i = 0; i < auth->users.n; i++) {
         struct user *user = (struct user *)(void *)auth->users.items[i];
-        const struct user *old = named_find(before, user->named.name);
+        const struct user *old = named_find(&before->users, user->named.name);
 
-        if (old != NULL && bytes_cmp(old->password, user->password) == 0)
+        if (old != NULL)
             user->stamps = old->stamps;
         else
-            user->stamps.revoked_at = auth->narrowed_at;
+            user->stamps.created_at = auth->narrowed_at;
     }
+    for (size_t i = 0; i < auth->roles.n; i++)
+        if (named_find(&before->roles, auth->roles.items[i]->name) == NULL)
+            auth_note_new_role(auth, auth->roles.items[i]->name);
 }
 
 enum auth_loss auth_loss_since(struct auth *auth,

@@ -167,7 +167,16 @@ int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
 
 /* Converts a request's range end to the index's form. Returns false for a single
  * key. */
-bool range_bounds(struct bytes end_asked, struct bytes *end);
+static inline bool range_bounds(struct bytes end_asked, struct bytes *end)
+{
+    if (end_asked.len == 0)
+        return false;
+    if (end_asked.len == 1 && end_asked.data[0] == 0)
+        *end = bytes_of(NULL, 0);
+    else
+        *end = end_asked;
+    return true;
+}
 
 /* hasher.c */
 struct hasher {

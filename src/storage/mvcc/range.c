@@ -18,17 +18,6 @@
 /* Copying this many bytes takes about as long as scanning one key. */
 #define KEY_BYTES 512
 
-bool range_bounds(struct bytes end_asked, struct bytes *end)
-{
-    if (end_asked.len == 0)
-        return false;
-    if (end_asked.len == 1 && end_asked.data[0] == 0)
-        *end = bytes_of(NULL, 0);
-    else
-        *end = end_asked;
-    return true;
-}
-
 /* Returns the error for a record that is neither in the tail nor in the store.
  * Either a compaction has deleted it meanwhile, or the store has lost it. */
 static int missing(const struct mvcc *mvcc, int64_t rev)

@@ -9,7 +9,7 @@
  * inotify reports the readers. A hold lasts from the open to the close, because
  * cp can copy a whole file in one system call, which is reported only when it
  * returns. This process opens the file before it watches it, and reads through a
- * memory map, so it causes no events. */
+ * memory map, so it causes no events. The exception is slack.c, whose reads are skipped. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -129,10 +129,12 @@ static void take_event(struct store *store, const struct inotify_event *event,
     }
 }
 
-static void read_events(struct store *store, uint64_t commits_before)
+static void read_events(struct store *store, uint32_t skipped)
 {
     _Alignas(struct inotify_event) char events[4096];
+    uint64_t commits_before = store->hold.commits;
 
+    count_commits(store);
     for (int i = 0; i < EVENT_READS_MAX; i++) {
         ssize_t len = read(store->hold.fd, events, sizeof(events));
 
@@ -141,21 +143,27 @@ static void read_events(struct store *store, uint64_t commits_before)
         for (ssize_t at = 0; at < len;) {
             const struct inotify_event *event = (const void *)(events + at);
 
-            take_event(store, event, commits_before);
+            if ((event->mask & skipped) == 0)
+                take_event(store, event, commits_before);
             at += (ssize_t)(sizeof(*event) + event->len);
         }
     }
 }
 
+/* A reader whose events are skipped too is noticed at its next read. */
+void store_hold_skip_reads(struct store *store)
+{
+    if (store->hold.fd >= 0)
+        read_events(store, IN_ACCESS);
+}
+
 bool store_hold_update(struct store *store, uint64_t now_ns)
 {
     struct store_hold *hold = &store->hold;
-    uint64_t commits_before = hold->commits;
 
     if (hold->fd < 0)
         return false;
-    count_commits(store);
-    read_events(store, commits_before);
+    read_events(store, 0);
     warn_of_ruined_copy(store);
     /* The backlog of one hold is written before the next begins, so these limits also
      * apply to a series of copies. */

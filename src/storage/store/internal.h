@@ -426,6 +426,8 @@ void store_hold_close(struct store *store);
 /* Returns whether periodic flushes should wait, because another process reads the file.
  * Flush thread only; needs the lock. */
 bool store_hold_update(struct store *store, uint64_t now_ns);
+/* Call it on the flush thread after reading the file with a system call. */
+void store_hold_skip_reads(struct store *store);
 
 /* defrag.c */
 /* Excludes other defragmentations and replacements until store_release_file.

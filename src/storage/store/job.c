@@ -34,8 +34,10 @@ static int commit_step(struct store_txn *txn, bool is_last)
         occupied < store->occupied)
         set_slack(store, occupied > in_use ? occupied - in_use : 0);
     err = store_commit(store, txn->mdb, store->flushed.pages, txn->msg);
-    if (err == 0 && is_last)
+    if (err == 0 && is_last) {
         set_slack(store, store_measure_slack(store->env));
+        store_hold_skip_reads(store);
+    }
     return err;
 }
 

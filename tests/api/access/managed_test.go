@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -336,6 +337,13 @@ func TestRevokedRootLeavesTheHostsInControl(t *testing.T) {
 	certs(h, string(leaked), "client", "root").Expect(t, 0, "administrator")
 	revokeEverywhere(h, "revoke", "root")
 	_ = requireRefused(h, leaked.tls(t, "root"))
+	offline, ca := folder(harness.Memory(t)), folder(harness.Memory(t))
+	for _, name := range []string{"ca.pem", "ca.key"} {
+		harness.WriteFile(t, ca.file(name), string(h.Read(name)), 0o600)
+	}
+	harness.Run(t, h.Binary, "certs", "client", "root", "--ca-dir", string(ca), "--out", string(offline),
+		"--revocation", fmt.Sprint(time.Now().UnixMilli())).Expect(t, 0, "Wrote")
+	requireAccepted(h, offline.tls(t, "root"))
 	h.Add("m2")
 	user := strings.Fields(h.Etcdctl("user", "list").Expect(t, 0, "^member:"))[0]
 	app(h, "revoke", user).Expect(t, 128, "chorad cluster remove")

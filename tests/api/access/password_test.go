@@ -24,6 +24,7 @@ func TestApplicationWithPassword(t *testing.T) {
 	p.chorad("app", "revoke", "web").Expect(t, 0, "are revoked")
 	f.etcdctl(t, "get", "/web/key").Expect(t, 2, "authentication failed")
 	p.chorad("app", "renew", "web", "--out", string(f)).Expect(t, 0, "old password no longer works")
+	p.chorad("app", "revoke", "web", "--check").Expect(t, 0, "in force on all members")
 	f.etcdctl(t, "get", "/more/key").Expect(t, 0, "value")
 	p.Etcdctl("get", "/web/key", "--user", "web:"+strings.TrimSpace(password)).Expect(t, 2, "authentication failed")
 }
@@ -52,7 +53,7 @@ func TestRevocationEndsLogins(t *testing.T) {
 func TestMistakes(t *testing.T) {
 	t.Parallel()
 	p := startPlain(t)
-	p.root("role add shared", "user grant-role app shared")
+	p.root("role add shared", "user grant-role app shared", "role add left", "role grant-permission left read /secret")
 	used := filepath.Dir(harness.WriteFile(t, filepath.Join(harness.Memory(t), "client.pem"), "", 0o600))
 	before := p.Etcdctl("auth", "status", "--user", "root:secret").Expect(t, 0, "")
 	for _, c := range []struct {
@@ -69,6 +70,8 @@ func TestMistakes(t *testing.T) {
 		{"add ../web --prefix /a/", 1, "cannot name the folder"},
 		{"add root --prefix /a/ --out /nonexistent", 1, "administrator"},
 		{"add shared --prefix /a/ --out /nonexistent", 1, "the user app has the role shared"},
+		{"add left --prefix /a/ --out /nonexistent", 1, "other permissions too"},
+		{"revoke app --check", 1, "no revocation of app"},
 		{"add web --prefix /a/ --out " + used, 1, "has other files"},
 		{"renew web --out /nonexistent", 1, "no such user"},
 		{"remove web", 1, "no such user"},

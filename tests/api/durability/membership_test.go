@@ -209,6 +209,7 @@ func TestOwnRemovalWithAWrongPeerURL(t *testing.T) {
 			p := startPair(t, asksLeader)
 			_, err := p.other.MemberUpdate(patient(t), p.other.id, []string{"http://" + harness.FreeAddress(t)})
 			harness.Must(t, err)
+			p.asked.server.AwaitLog(t, "prober detected unhealthy status")
 			time.Sleep(5 * time.Second)
 			_, err = p.asked.MemberRemove(patient(t), p.asked.id)
 			harness.Must(t, err)

@@ -76,7 +76,7 @@ func TestClientCertificates(t *testing.T) {
 	named := harness.Memory(t)
 	for user, isAdmin := range map[string]bool{"app": false, "root": true, "member:m9:1": true, "patroni": true} {
 		r := certs(h, named, "client", user)
-		if r.Code != 0 || strings.Contains(r.Stderr, "gives full access") != isAdmin || !isAdmin && r.Stderr != "" {
+		if r.Code != 0 || strings.Contains(r.Stderr, "gives full access") != isAdmin || strings.Contains(r.Stderr, "has no user") != (user == "app" || user == "member:m9:1") {
 			t.Errorf("certs client %s: %+v", user, r)
 		}
 	}

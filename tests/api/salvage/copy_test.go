@@ -63,6 +63,20 @@ func TestReaderDelaysNoCompaction(t *testing.T) {
 	s.AwaitLog(t, "finished scheduled compaction")
 }
 
+// After a compaction, the member reads pages of its own file to measure their unused space.
+func TestOwnReadsAreNoCopy(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{})
+	fill(t, s, 0, 20, 100)
+	for revision := 5; revision < 20; revision += 3 {
+		call(t, s, "kv/compaction", fmt.Sprintf(`{"revision":%d,"physical":true}`, revision), &struct{}{})
+		writeFor(t, s, 200*time.Millisecond)
+	}
+	if s.WaitLog(copyWarning, time.Second) {
+		t.Error("the member took its own reads for a copy")
+	}
+}
+
 func TestReaderDelaysBoundedWrites(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})

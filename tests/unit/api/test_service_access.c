@@ -269,8 +269,7 @@ static void install_snapshot(struct world *w)
     auth_close(loaded);
 }
 
-static void a_snapshot_ends_only_the_logins_that_it_may_have_revoked(
-    void **state)
+static void a_snapshot_ends_only_the_logins_that_it_revokes(void **state)
 {
     static const struct auth_password other = {
         .hashed = {(const uint8_t *)"b3RoZXI=", 8}};
@@ -292,6 +291,10 @@ static void a_snapshot_ends_only_the_logins_that_it_may_have_revoked(
     assert_int_equal(auth_tokens_open("", 0, &tokens, &msg), 0);
     assert_int_equal(auth_open(w.kv->store, tokens, 4, &leader, &msg), 0);
     assert_int_equal(auth_user_set_password(leader, text("u"), other), 0);
+    install_snapshot(&w);
+    assert_int_equal(auth_loss_since(w.auth, &holder, holder.since),
+                     AUTH_LOST_SOME);
+    assert_int_equal(auth_role_add(leader, text("revoked-client:u:1")), 0);
     auth_close(leader);
     install_snapshot(&w);
     assert_int_equal(auth_loss_since(w.auth, &holder, holder.since),
@@ -308,7 +311,7 @@ int main(void)
         KV_TEST(each_key_is_asked_about),
         KV_TEST(weighing_asks_nobody),
         KV_TEST(a_waiter_comes_in_by_its_own_right),
-        KV_TEST(a_snapshot_ends_only_the_logins_that_it_may_have_revoked),
+        KV_TEST(a_snapshot_ends_only_the_logins_that_it_revokes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -63,6 +63,7 @@ static void poll_features(struct loop_job *job)
 
     call->out.cluster_id = node_status(node).cluster_id;
     call->out.applied_index = node_status(node).applied_index;
+    call->out.uses_jwts = auth_signs(services_of(job->call)->auth);
     call->out.members = arena_alloc(arena, n * sizeof(call->out.members[0]));
     for (size_t i = 0; i < n; i++) {
         Chorad__MemberFeatures *member = arena_alloc(arena, sizeof(*member));

@@ -123,7 +123,8 @@ static void end_guard(struct access_guard *guard)
     struct rpc_call *call = guard->call;
 
     log_info(
-        "ended a call whose user may no longer read its keys",
+        "closed a call, because its caller has been revoked or has no "
+        "permission to read its keys",
         LOG_STR("method", call->method->name),
         LOG_BYTES("user-name", guard->holder.name.data, guard->holder.name.len),
         LOG_STR("remote-addr", rpc_peer(call)));

@@ -97,6 +97,11 @@ static void check_and_queue(struct backlog_wait *wait)
     who.len = 0;
     if (call_auth_on(p->call))
         err = call_identify(p->call, &who);
+    /* A revocation after this check outdates who.rev, so the entry fails in apply. A cleanup
+     * has no client, and is proposed in any case. */
+    if (err == 0 && who.rev != 0 && p->request.client.canceled != NULL &&
+        rpc_is_cut_off(p->call))
+        err = ERR_CANCELED;
     if (err < 0) {
         call_proposal_refuse(p, err);
         return;

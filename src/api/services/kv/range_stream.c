@@ -99,6 +99,10 @@ static int next_piece(struct range_stream *s, bool *last)
     err = query_range_chunk(access_reader(&s->access), &s->req, start_key(s),
                             &arena, &chunk, out);
     call_observe_range(call, err == 0, clock_mono_ns() - begin_ns);
+    /* The first chunk has chosen the revision only now, after the guard's check. */
+    if (err == 0 && s->header_rev == 0 && access_is_stale(&s->access))
+        err = access_range(call, request_bytes(s->req.key),
+                           request_bytes(s->req.range_end), &s->access);
     if (err < 0)
         goto out;
     if (s->header_rev == 0)
