@@ -208,7 +208,7 @@ void *connection_state(const struct connection *connection);
 const char *connection_peer(struct connection *connection);
 /* Returns false, and aborts the connection, if the client's certificate has been revoked. Also
  * returns false for a connection that is already aborted. */
-bool certificate_check_passes(struct connection *connection);
+bool connection_enforce_certificate(struct connection *connection);
 /* Writes the local address, or "" on failure. Makes a system call. */
 void connection_local_address(const struct connection *connection, char *out,
                               size_t size);

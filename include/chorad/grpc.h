@@ -190,9 +190,8 @@ const atomic_bool *rpc_cancel_flag(const struct rpc_call *call);
  * this unary call, has taken effect; see connection_await_backlog. */
 void rpc_await_backlog(struct rpc_call *call, struct backlog_wait *wait);
 
-/* True if the call's connection is being aborted, which this function does if the client's
- * certificate has been revoked. */
-bool rpc_is_cut_off(struct rpc_call *call);
+/* Calls connection_enforce_certificate for the call's connection. True if it has none. */
+bool rpc_enforce_certificate(struct rpc_call *call);
 
 /* Returns the unsent response bytes of all calls on this call's connection. */
 size_t rpc_backlog(const struct rpc_call *call);

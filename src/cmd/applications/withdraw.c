@@ -89,6 +89,8 @@ static int revoke_application(struct app_session *s)
 
 static int check_revocation(struct app_session *s)
 {
+    char time[UTC_TEXT_SIZE];
+
     if (s->credentials.revocation == 0)
         return err_set(&s->msg, ERR_NOTFOUND,
                        "the cluster has no revocation of %s; to make one, run "
@@ -96,8 +98,9 @@ static int check_revocation(struct app_session *s)
                        s->shown);
     if (confirm_revocation(s))
         (void)printf(
-            "The latest revocation of %s is in force on all members.\n",
-            s->shown);
+            "The revocation of %s from %s is in force on all members.\n",
+            s->shown,
+            utc_format(time, (int64_t)(s->credentials.revocation / 1000)));
     return 0;
 }
 

@@ -1,12 +1,14 @@
 /* Implements "chorad certs client", which issues an application's certificate. */
 #include "internal.h"
 
+#include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/host_identity.h"
 #include "chorad/pki.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 static int check_user(const char *dir, const char *user, struct errmsg *msg)
 {
@@ -101,9 +103,8 @@ static int issue_for_user(const struct options *options,
     if (!options->gateway)
         warn_of_administrator(&cluster, certs_ca_dir(options), user);
     record.number =
-        cluster.is_known
-            ? admin_find_credentials(&cluster.roles, record.user).revocation
-            : options->revocation;
+        admin_find_credentials(&cluster.roles, record.user).revocation;
+    record.number = MAX(record.number, options->revocation);
     err = pki_issue_client(options->out, user, &record, lifetime_s, ca, msg);
     if (err == 0)
         certs_cluster_record(&cluster, &record);
@@ -120,6 +121,13 @@ int certs_client_run(const struct options *options)
     int64_t lifetime_s = 0;
     int err = certs_lifetime(options, &lifetime_s, &msg);
 
+    /* Revocations are numbered by the clock, so none could reach a much higher number. */
+    if (err == 0 && options->revocation > ((uint64_t)clock_wall_s() + 2) * 1000)
+        err =
+            err_set(&msg, ERR_INVALID,
+                    "--revocation is a time in the future, so the certificate "
+                    "could not be revoked; "
+                    "pass the current time in milliseconds, or an earlier one");
     if (err == 0)
         err = check_user(dir, user, &msg);
     if (err == 0)

@@ -90,8 +90,28 @@ void certs_cluster_close(struct certs_cluster *cluster)
     tool_connection_close(&cluster->connection);
 }
 
-/* A host renews its own certificates, and a name without a user may be misspelled. The record
- * also decides which kind of certificate "chorad app renew" issues, so it keeps its kind. */
+/* The record decides which kind of certificate "chorad app renew" issues. A gateway client
+ * cannot use the other kind. */
+static int record_certificate(struct certs_cluster *cluster,
+                              const struct certificate_record *record,
+                              struct errmsg *msg)
+{
+    const struct admin_credentials known =
+        admin_find_credentials(&cluster->roles, record->user);
+
+    if (!cluster->takes_records)
+        return err_set(msg, ERR_UNSUPPORTED,
+                       "the cluster uses JWTs, which a record would outdate, "
+                       "or the endpoint runs etcd or an older chorad");
+    if (known.has_certificate && known.certificate.is_gateway &&
+        !record->is_gateway)
+        return err_set(msg, ERR_EXISTS,
+                       "the recorded certificate is one for the gateway");
+    return admin_record_certificate(cluster->admin, &cluster->roles, record,
+                                    msg);
+}
+
+/* A host renews its own certificates, and a name without a user may be misspelled. */
 void certs_cluster_record(struct certs_cluster *cluster,
                           const struct certificate_record *record)
 {
@@ -99,17 +119,14 @@ void certs_cluster_record(struct certs_cluster *cluster,
                             (const char *)record->user.data);
     char host[MANAGED_NAME_SIZE];
     struct errmsg msg = {""};
-    const struct admin_credentials known =
-        admin_find_credentials(&cluster->roles, record->user);
 
-    if (cluster->takes_records && admin_names_have(&cluster->users, user) &&
-        (!known.has_certificate ||
-         known.certificate.is_gateway == record->is_gateway) &&
+    if (admin_names_have(&cluster->users, user) &&
         !host_identity_parse(user, host) &&
-        admin_record_certificate(cluster->admin, &cluster->roles, record,
-                                 &msg) < 0)
+        record_certificate(cluster, record, &msg) < 0)
         (void)fprintf(stderr,
-                      "Warning: cannot record the expiry in the cluster: %s\n",
+                      "Warning: cannot record the expiry in the cluster: %s. "
+                      "\"chorad app list\" and the alert keep any "
+                      "earlier date until you run \"chorad app renew\".\n",
                       msg.text);
     free(user);
 }

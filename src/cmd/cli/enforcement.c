@@ -28,16 +28,17 @@ int tool_check_enforcement(struct admin *admin, const char *feature,
                           "it runs etcd or an older chorad. Upgrade it.\n",
                           name, what);
         else if (verdicts[i].support == ADMIN_UNKNOWN)
-            (void)fprintf(stderr,
-                          "Warning: the member %s did not respond, so it is "
-                          "not known to enforce %s. It learns of it when it "
-                          "catches up.\n",
-                          name, what);
+            (void)fprintf(
+                stderr,
+                "Warning: the member %s did not respond, so it is "
+                "not known to enforce %s. Start that member if it is down.\n",
+                name, what);
         else if (verdicts[i].support == ADMIN_LAGS)
             (void)fprintf(
                 stderr,
                 "Warning: the member %s has not stored %s yet. It lags or is "
-                "cut off, or a backup tool is reading its data directory.\n",
+                "cut off, or a backup tool is reading its data directory. Run "
+                "\"chorad doctor\".\n",
                 name, what);
         if (verdicts[i].support != ADMIN_ENFORCES)
             code = EXIT_DAMAGED;

@@ -92,9 +92,10 @@ const struct flag_info tool_flags[] = {
      NULL, NULL,
      "Omit the common name, as clients of the JSON gateway need, such as\n"
      "Patroni and etcd3gw. The client then logs in with a password."},
-    {F_CERTS_CLIENT, "revocation", 0, FLAG_IS_NUMBER, AT(revocation), "NUMBER",
+    {F_CERTS_CLIENT, "revocation", 0, FLAG_IS_NUMBER, AT(revocation), "MS",
      NULL,
-     "Number of the user's latest revocation, if the cluster cannot be asked."},
+     "Issue a certificate that the user's revocations up to this Unix time,\n"
+     "in milliseconds, do not cover. Use it if the cluster cannot be asked."},
     {F_CA_DIR, "ca-dir", 0, FLAG_IS_TEXT, AT(ca_dir), "DIR", NULL,
      "Directory of ca.pem and ca.key. The default is --out if it has them, or\n"
      "else /etc/chorad/cluster."},

@@ -26,7 +26,7 @@ static void check_client(struct connection *c)
     connection_abort(c);
 }
 
-bool certificate_check_passes(struct connection *c)
+bool connection_enforce_certificate(struct connection *c)
 {
     const struct secure *s = c->secure;
 

@@ -98,7 +98,7 @@ void secure_input(struct connection *c, struct bytes in)
     struct secure *s = c->secure;
     size_t len;
 
-    if (!certificate_check_passes(c))
+    if (!connection_enforce_certificate(c))
         return;
     do {
         (void)tls_read(s->session, &in, c->shard->plain, PLAIN_BYTES, &len);
@@ -139,7 +139,7 @@ static void encrypt_output(struct connection *c)
 
 int secure_write(struct connection *c)
 {
-    if (!certificate_check_passes(c))
+    if (!connection_enforce_certificate(c))
         return ECONNABORTED;
     encrypt_output(c);
     return output_write(&c->secure->out, c->shard, c->fd);

@@ -118,12 +118,12 @@ void rpc_await_backlog(struct rpc_call *pub, struct backlog_wait *wait)
         wait->then(wait);
 }
 
-bool rpc_is_cut_off(struct rpc_call *pub)
+bool rpc_enforce_certificate(struct rpc_call *pub)
 {
     const struct call *call = call_of(pub);
     struct connection *connection = call->transport->connection(call);
 
-    return connection != NULL && !certificate_check_passes(connection);
+    return connection == NULL || connection_enforce_certificate(connection);
 }
 
 /* ---- starting a call ------------------------------------------------- */

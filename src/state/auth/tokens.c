@@ -229,13 +229,14 @@ struct bytes auth_bare_token(struct bytes value)
 
 /* A JWT carries its own auth revision, which becomes outdated with the next change to a user
  * or role. As in etcd, it can then still use leases and the root role. It may be older than a
- * revocation, however, so a user that has one must log in again. */
+ * revocation, however, so a user that has one must log in again. The same holds for a JWT with
+ * a higher revision, which may be from before a restore. */
 static int identify_by_jwt(struct auth *auth, struct bytes token,
                            uint64_t wall_ns, struct auth_who *who)
 {
     int err = jwt_identify(auth->tokens->jwt, token, wall_ns, who);
 
-    if (err < 0 || who->rev >= auth_revision(auth) ||
+    if (err < 0 || who->rev == auth_revision(auth) ||
         auth_revocation(auth, auth_name(who)) == 0)
         return err;
     who->rev = 0;

@@ -343,6 +343,7 @@ func TestRevokedRootLeavesTheHostsInControl(t *testing.T) {
 	}
 	harness.Run(t, h.Binary, "certs", "client", "root", "--ca-dir", string(ca), "--out", string(offline),
 		"--revocation", fmt.Sprint(time.Now().UnixMilli())).Expect(t, 0, "Wrote")
+	certs(h, harness.Memory(t), "client", "root", "--revocation", fmt.Sprint(time.Now().UnixMicro())).Expect(t, 1, "in the future")
 	requireAccepted(h, offline.tls(t, "root"))
 	h.Add("m2")
 	user := strings.Fields(h.Etcdctl("user", "list").Expect(t, 0, "^member:"))[0]

@@ -55,6 +55,7 @@ func TestMistakes(t *testing.T) {
 	p := startPlain(t)
 	p.root("role add shared", "user grant-role app shared", "role add left", "role grant-permission left read /secret")
 	used := filepath.Dir(harness.WriteFile(t, filepath.Join(harness.Memory(t), "client.pem"), "", 0o600))
+	unused := filepath.Join(harness.Memory(t), "unused")
 	before := p.Etcdctl("auth", "status", "--user", "root:secret").Expect(t, 0, "")
 	for _, c := range []struct {
 		line string
@@ -68,12 +69,12 @@ func TestMistakes(t *testing.T) {
 		{"add web --prefix /a/ --limit 10M", 128, "invalid size"},
 		{"add web --prefix /a/ --limit 1MB --read-only", 128, "space limit"},
 		{"add ../web --prefix /a/", 1, "cannot name the folder"},
-		{"add root --prefix /a/ --out /nonexistent", 1, "administrator"},
-		{"add shared --prefix /a/ --out /nonexistent", 1, "the user app has the role shared"},
-		{"add left --prefix /a/ --out /nonexistent", 1, "other permissions too"},
+		{"add root --prefix /a/ --out " + unused, 1, "administrator"},
+		{"add shared --prefix /a/ --out " + unused, 1, "the user app has the role shared"},
+		{"add left --prefix /a/ --out " + unused, 1, "other permissions too"},
 		{"revoke app --check", 1, "no revocation of app"},
 		{"add web --prefix /a/ --out " + used, 1, "has other files"},
-		{"renew web --out /nonexistent", 1, "no such user"},
+		{"renew web --out " + unused, 1, "no such user"},
 		{"remove web", 1, "no such user"},
 		{"revoke root", 1, "lock itself out"},
 	} {

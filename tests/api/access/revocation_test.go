@@ -18,11 +18,12 @@ import (
 // An entry in flight fails because of the revocation, and must not be proposed again.
 func TestNoWriteFollowsARevocation(t *testing.T) {
 	t.Parallel()
-	h := harness.StartManaged(t, 1, "--bcrypt-cost=4")[0]
+	hosts := harness.StartManaged(t, 2, "--bcrypt-cost=4")
+	h := hosts[0]
 	for round := range 4 {
 		name := fmt.Sprint("app", round)
 		leaked := issue(h, "add", name, "--prefix", "/app/")
-		kv := pb.NewKVClient(dial(h, leaked.tls(t, "client")))
+		kv := pb.NewKVClient(dial(hosts[1], leaked.tls(t, "client")))
 		admin := dial(h, issueRoot(h).tls(t, "root"))
 		var writers sync.WaitGroup
 		for range 64 {
@@ -99,7 +100,8 @@ func TestJWTsOutlastCertsButNotARestoredRevocation(t *testing.T) {
 func TestRenewalKeepsTheKindOfCertificate(t *testing.T) {
 	t.Parallel()
 	h := harness.StartManaged(t, 1, "--bcrypt-cost=4")[0]
-	issue(h, "add", "patroni", "--prefix", "/service/", "--gateway")
-	certs(h, harness.Memory(t), "client", "patroni").Expect(t, 0, "Wrote")
+	issue(h, "add", "patroni", "--prefix", "/service/")
+	certs(h, harness.Memory(t), "client", "patroni", "--gateway").Expect(t, 0, "Wrote")
+	certs(h, harness.Memory(t), "client", "patroni").Expect(t, 0, "is one for the gateway")
 	app(h, "renew", "patroni", "--out", harness.Memory(t)).Expect(t, 0, "password is unchanged")
 }

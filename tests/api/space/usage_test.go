@@ -72,7 +72,7 @@ func TestMistakes(t *testing.T) {
 		t.Errorf("a mistake has left the roles %q", roles)
 	}
 	etcd := harness.Start(t, harness.Options{Binary: harness.Tool(t, "etcd")})
-	chorad(t, etcd, "space").Expect(t, 1, "the endpoint is etcd")
+	chorad(t, etcd, "space").Expect(t, 1, "every endpoint that responded is etcd")
 }
 
 func TestDoctorNamesWhatFillsTheDatabase(t *testing.T) {

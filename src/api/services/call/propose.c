@@ -100,7 +100,7 @@ static void check_and_queue(struct backlog_wait *wait)
     /* A revocation after this check outdates who.rev, so the entry fails in apply. A cleanup
      * has no client, and is proposed in any case. */
     if (err == 0 && who.rev != 0 && p->request.client.canceled != NULL &&
-        rpc_is_cut_off(p->call))
+        !rpc_enforce_certificate(p->call))
         err = ERR_CANCELED;
     if (err < 0) {
         call_proposal_refuse(p, err);
