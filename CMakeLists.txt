@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 3.22)
 # Helm needs a copy of the version in Chart.yaml; `scripts/test version` compares them.
-project(chorad VERSION 0.3.0 LANGUAGES C)
+project(chorad VERSION 0.4.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS ON)
@@ -85,6 +85,8 @@ chorad_module(domain apply feed space DIR machine)
 # The formats and rules that both a member and the commands use to protect a cluster.
 chorad_group(ops)
 chorad_module(data_dir base)
+chorad_module(logrotate base PkgConfig::ZLIB)
+chorad_module(audit logrotate mvcc codec json)
 chorad_module(quota_fit base)
 chorad_module(etcd_files data_dir snapshot cluster wal)
 chorad_module(identity data_dir base)
@@ -93,7 +95,7 @@ chorad_module(pki credentials tls base)
 chorad_module(admin client cluster space proto)
 chorad_module(host_identity)
 chorad_module(managed host_identity admin pki auth json
-  HEADERS chorad/managed.h chorad/managed_admin.h)
+  HEADERS chorad/managed.h chorad/managed_admin.h chorad/managed_rotation.h)
 chorad_module(doctor host_identity quota_fit json base m)
 chorad_module(member_status doctor)
 chorad_module(filter base PkgConfig::ZSTD DIR backup/filter)
@@ -125,7 +127,9 @@ chorad_module(node_standing node_remote identity
 chorad_module(node_members node_standing json
   DIR members HEADERS node/members.h)
 chorad_module(node_rejoin node_members DIR rejoin HEADERS node/rejoin.h)
-chorad_module(node_leases node_members codec DIR leases
+chorad_module(node_audit node_members audit
+  DIR audit HEADERS node/audit.h chorad/node_audit.h)
+chorad_module(node_leases node_audit codec DIR leases
   HEADERS node/leases.h node/leases/horizon.h)
 chorad_module(node_tokens node_remote data_dir DIR tokens HEADERS node/tokens.h)
 chorad_module(node_snapshot node_members import DIR snapshot HEADERS node/snapshot.h)
@@ -145,7 +149,8 @@ chorad_module(node node_peer_api node_startup node_backup DIR .)
 chorad_group(api)
 chorad_module(services_call grpc trace node DIR services/call
   HEADERS services/call.h services/access.h services/closed.h services/config.h
-    services/service_limits.h services/phases.h services/access_guard.h)
+    services/service_limits.h services/phases.h services/access_guard.h
+    services/report.h)
 chorad_module(services_trace services_call DIR services/trace HEADERS services/spans.h)
 chorad_module(services_changes services_call DIR services/changes
   HEADERS services/changes.h services/range_index.h)
@@ -166,11 +171,11 @@ chorad_module(console grpc http node json PkgConfig::PCRE2)
 chorad_web(console)
 
 chorad_group(cmd)
-chorad_module(logrotate base PkgConfig::ZLIB)
 chorad_module(config data_dir managed logrotate tls json base PkgConfig::YAML)
 chorad_module(discovery client config codec base)
 chorad_module(host config managed node objstore HEADERS cmd/host.h cmd/former_peers.h)
-chorad_module(app config listener services routes console node peer tls json
+chorad_module(next_start config auth filter objstore HEADERS cmd/next_start.h)
+chorad_module(app config next_start listener services routes console node peer tls json
   discovery host resolv)
 # One folder for each family of commands. tool has the table that dispatches to them.
 chorad_module(cli config client snapshot json managed
@@ -186,14 +191,15 @@ chorad_module(cmd_snapshot cmd_check replay DIR snapshot HEADERS cmd/snapshot.h)
 chorad_module(cmd_recover cmd_check recovery DIR recover HEADERS cmd/recover.h)
 chorad_module(cmd_space cli member_status DIR space HEADERS cmd/space.h)
 chorad_module(cmd_applications cmd_certs cmd_space DIR applications HEADERS cmd/applications.h)
-chorad_module(cmd_doctor cmd_check doctor member_status curl_client managed
+chorad_module(cmd_doctor cmd_check doctor member_status curl_client managed next_start
   DIR doctor HEADERS cmd/doctor.h)
 chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
 chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
-chorad_module(cmd_cluster cmd_snapshot cmd_backup managed app objstore filter quota_fit
-  DIR cluster HEADERS cmd/cluster.h)
+chorad_module(cmd_history cli audit backup DIR history HEADERS cmd/history.h)
+chorad_module(cmd_cluster cmd_snapshot undo managed app objstore filter quota_fit
+  curl_client DIR cluster HEADERS cmd/cluster.h)
 chorad_module(tool cmd_snapshot cmd_hashkv cmd_defrag cmd_export cmd_certs cmd_recover
-  cmd_cluster cmd_doctor cmd_applications undo app)
+  cmd_cluster cmd_doctor cmd_applications cmd_history app)
 
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/cmd/main.c)
   add_executable(chorad src/cmd/main.c)

@@ -4,6 +4,7 @@
 #   docker-compose up -d      # start the cluster
 #   docker-compose ps         # show the health of each member
 #   docker-compose exec etcd1 etcdctl endpoint health --cluster
+#   docker-compose exec etcd1 chorad history KEY    # show who has changed a key
 #   docker-compose down       # stop the cluster and keep its data
 #
 # The monitoring profile adds Prometheus, with alert rules, at http://localhost:9090:
@@ -34,6 +35,8 @@ x-settings: &settings
   # For Prometheus, also when clients need certificates. The port is not published.
   ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:2381
   ETCD_DATA_DIR: /etcd-data
+  # For `chorad history`. It takes at most 128 MiB, or ETCD_AUDIT_LOG_SIZE.
+  ETCD_AUDIT_LOG: /etcd-data/audit
 
 x-member: &member
   image: chorad

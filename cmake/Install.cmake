@@ -16,9 +16,13 @@ if(CMAKE_CROSSCOMPILING_EMULATOR)
 endif()
 install(CODE "
   set(bindir \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}\")
-  configure_file(\"${CMAKE_SOURCE_DIR}/packaging/systemd/chorad.service.in\"
-    \"${made}/chorad.service\" @ONLY)
-  file(REMOVE_RECURSE \"${made}/man\")
+  foreach(unit chorad.service chorad-backup-verify.service)
+    configure_file(\"${CMAKE_SOURCE_DIR}/packaging/systemd/\${unit}.in\"
+      \"${made}/\${unit}\" @ONLY)
+  endforeach()
+  file(REMOVE_RECURSE \"${made}/man\" \"${made}/manual\")
+  execute_process(COMMAND \"${CMAKE_SOURCE_DIR}/packaging/copy-manual\"
+    \"${made}/manual\" COMMAND_ERROR_IS_FATAL ANY)
   execute_process(COMMAND \"${CMAKE_SOURCE_DIR}/packaging/manuals\"
     \"${program}\" \"${made}/man\" COMMAND_ERROR_IS_FATAL ANY)
   execute_process(COMMAND gzip -9nf -r \"${made}/man\" COMMAND_ERROR_IS_FATAL ANY)
@@ -35,12 +39,9 @@ install(FILES ${made}/chorad.fish
   DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)
 
 # systemd has these folders below its own prefix only.
-install(FILES ${made}/chorad.service DESTINATION lib/systemd/system)
+install(FILES ${made}/chorad.service ${made}/chorad-backup-verify.service
+  packaging/systemd/chorad-backup-verify.timer DESTINATION lib/systemd/system)
 install(FILES packaging/systemd/sysusers.conf RENAME chorad.conf
   DESTINATION lib/sysusers.d)
-install(FILES docs/chorad.conf.yml.sample RENAME chorad.yml
-  DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
-install(FILES packaging/prometheus/alerts.yml packaging/prometheus/prometheus.yml
-  packaging/grafana/chorad.json DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 # The changelog and the alerts' runbooks link to docs/.
-install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY ${made}/manual/ DESTINATION ${CMAKE_INSTALL_DOCDIR})

@@ -50,6 +50,7 @@ target_link_libraries(chorad_static PRIVATE chorad_commit -Wl,--start-group ${ar
   static_wslay ${curl_archive} ${UV_ARCHIVE} -lgrpc -lgpr -laddress_sorting -lupb -lre2 -lcares
   -lprotobuf-c -lnghttp2 -llmdb -ljson-c -lyaml -lssl -lcrypto -lz -lzstd -lexpat -lpcre2-8
   -lsodium -lcrypt -lhttp_parser ${newest_cxx_archive} -lresolv -lm -Wl,--end-group)
-# The map names the archives whose licences the tarball must include.
+# The map names the archives whose licences the tarball must include. src/cmd/static/host.c
+# replaces _dl_open.
 target_link_options(chorad_static PRIVATE -static-pie -s -Wl,-z,relro,-z,now,--gc-sections
-  -Wl,-Map=chorad_static.map)
+  -Wl,--wrap=_dl_open,-Map=chorad_static.map)

@@ -56,6 +56,8 @@ int admin_call_recent(struct admin *admin, const char *method,
 int admin_members(struct admin *admin,
                   const Etcdserverpb__MemberListResponse **out,
                   struct errmsg *msg);
+/* Whether the list comes from etcd's gRPC proxy, which lists itself instead of the members. */
+bool admin_is_proxy_list(const Etcdserverpb__MemberListResponse *list);
 /* Also succeeds if any member has that URL already. */
 int admin_add_learner(struct admin *admin, char *peer_url, struct errmsg *msg);
 /* Fails until the learner has caught up. */
@@ -78,6 +80,13 @@ struct admin_removal {
  * ERR_AGAIN: another removal is in progress, or `list` is out of date; read it and retry. */
 int admin_remove(struct admin *admin, struct admin_removal *removal,
                  struct errmsg *msg);
+
+/* Excludes removals and restarts by other commands in the whole cluster, for four call timeouts
+ * but at most 60 s. Sets *until_ns to the earliest expiry, or to 0 if it holds no lock.
+ * ERR_AGAIN: another command holds it. */
+int admin_lock_voters(struct admin *admin, uint64_t *until_ns,
+                      struct errmsg *msg);
+void admin_unlock_voters(struct admin *admin, uint64_t until_ns);
 
 enum admin_support {
     ADMIN_UNKNOWN,

@@ -96,6 +96,7 @@ struct apply_config {
     uint64_t quota_bytes; /* 0: none */
     /* Store lease checkpoints even if the cluster version is below 3.6. */
     bool checkpoint_persist;
+    uint64_t slow_ns; /* an entry that takes longer is logged; 0: 100 ms */
     /* Called for each new revision. The changes are valid only during the call, and are
      * NULL if there are more than MVCC_LISTED_MAX. */
     void (*changed)(void *arg, int64_t rev, const struct mvcc_change *changes,
@@ -133,6 +134,7 @@ struct apply_job {
 /* The outcome of one entry. The caller zeroes it. */
 struct apply_result {
     int err;
+    int64_t revision; /* that the entry has created, or 0 */
     /* The encoded response, valid only if wanted. The caller must close it. */
     struct buf body;
     /* Follows the body. The caller must close it. */

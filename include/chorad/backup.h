@@ -325,6 +325,8 @@ const struct backup_chain *backup_chain_at_revision(
 
 /* Returns the text that precedes the name of `after_gap` in a message. */
 const char *backup_gap_text(const struct backup_range *range);
+/* Returns a clause that begins with a semicolon if waiting can close the gap, or else "". */
+const char *backup_gap_advice(const struct backup_range *range);
 /* ERR_CORRUPT, with a message that names the object after the range's gap. */
 int backup_describe_gap(const struct backup_range *range, struct errmsg *msg);
 

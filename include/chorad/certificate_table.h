@@ -14,6 +14,9 @@
 struct certificate_entry {
     struct certificate_record record; /* a zero byte follows the user */
     uint64_t used_s;
+    /* Of a certificate that is not kept, and has another CA. It counts until `other_until_s`. */
+    uint64_t other_ca_id;
+    uint64_t other_until_s;
 };
 
 /* Sorted by user. Zeroed memory is empty. */
@@ -33,6 +36,11 @@ void certificate_table_keep_earliest(struct certificate_table *table,
 void certificate_table_note_use(struct certificate_table *table,
                                 const struct certificate_record *record,
                                 uint64_t now_s);
+/* Returns whether the user has used a certificate within CERTIFICATE_REPLACED_S, and sets *ca_id
+ * to its CA, or to 0 if there are several. `is_revoked` is about the entry's record. */
+bool certificate_entry_ca_in_use(const struct certificate_entry *entry,
+                                 bool is_revoked, uint64_t now_s,
+                                 uint64_t *ca_id);
 void certificate_table_forget_unused(struct certificate_table *table,
                                      uint64_t now_s);
 void certificate_table_close(struct certificate_table *table);

@@ -84,6 +84,7 @@ struct cluster_v2 {
     enum cluster_v2_kind kind;
     uint64_t id;
     struct bytes value; /* borrowed from the entry */
+    bool writes_key;    /* it tries to set a client's key or directory */
 };
 
 /* Classifies and decodes an entry's payload. */

@@ -19,6 +19,16 @@ ProtobufCMessage *codec_unpack(const ProtobufCMessageDescriptor *type,
 /* Appends the packed message. */
 void codec_pack(struct buf *out, const ProtobufCMessage *message);
 
+/* Returns a deep copy of a valid message in the arena. */
+ProtobufCMessage *codec_copy(const ProtobufCMessage *message,
+                             struct arena *arena);
+
+/* Returns printable text for an encoded request, such as `key:"/a" value_size:5`. It has the
+ * numbers, and the keys and names, but no value, password or token. It is cut after about 2 KiB.
+ * The message may be malformed. */
+char *codec_describe(const ProtobufCMessageDescriptor *type,
+                     struct bytes message, struct arena *arena);
+
 /* The nesting limit, regardless of --max-txn-ops. protobuf-c recurses for each
  * level and has no limit of its own. */
 #define CODEC_TXN_DEPTH_MAX 512

@@ -218,6 +218,8 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     char *log_format;
     bool enable_log_rotation;
     char *log_rotation_config_json;
+    char *audit_log;
+    uint64_t audit_log_bytes;
     int64_t warning_unary_request_duration_ns;
 
     /* distributed tracing */

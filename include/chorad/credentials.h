@@ -4,7 +4,7 @@
  * can change them, and etcd and every release can store them.
  *
  *   revoked-client:USER:NUMBER
- *   client-cert:USER:NUMBER:FROM:UNTIL:user|gateway
+ *   client-cert:USER:NUMBER:FROM:UNTIL:user|gateway[:CA]
  *
  * A certificate has the number of its user's latest revocation at the time of issue, as the
  * organizational unit "chorad-revocation-NUMBER" of its subject. Without that, it has 0.
@@ -14,7 +14,7 @@
  *      takes part in that decision.
  *   2. A renewal keeps the subject, so it cannot revive a certificate.
  *   3. A revocation names no key and no user record, so it outlasts the user.
- *   4. The record of a certificate only informs about its expiry. It grants nothing. */
+ *   4. The record of a certificate only informs about its expiry and its CA. It grants nothing. */
 #ifndef CHORAD_CREDENTIALS_H
 #define CHORAD_CREDENTIALS_H
 
@@ -38,6 +38,7 @@ struct certificate_record {
     uint64_t number;
     uint64_t from_s;
     uint64_t until_s;
+    uint64_t ca_id; /* of its issuer, as in struct tls_ca_ids; 0: unknown */
     bool
         is_gateway; /* the user is its organization, and it has no common name */
 };

@@ -29,6 +29,7 @@
  *     wal-dir              names the --wal-dir that the restore is writing
  *   rejoin.pending         a rejoin that no peer knows of yet
  *   lost/member/           the data that the latest rejoin moved aside
+ *   audit/                 the usual --audit-log; a restore or a rejoin leaves it in place
  *   fixtures/              the certificates of --auto-tls and --peer-auto-tls
  *   README.chorad          written by an import
  *
@@ -81,6 +82,7 @@
 #define DATA_NEW_ETCD_DB "member.tmp/snap/db"
 #define DATA_NEW_RESTORE_NOTE "member.tmp/wal-dir"
 #define DATA_REJOIN_PENDING "rejoin.pending"
+#define DATA_AUDIT "audit"
 #define DATA_FIXTURES "fixtures"
 #define DATA_README "README.chorad"
 

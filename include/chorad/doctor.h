@@ -70,6 +70,15 @@
     X(KEYS_EXPOSED, "chorad_managed_keys_exposed", MAX, "")                    \
     X(BAD_TLS_FILES, "chorad_restart_would_fail", MAX, "cert-file")            \
     X(BAD_HOST_FILE, "chorad_restart_would_fail", MAX, "cluster-dir")          \
+    X(BAD_SETTINGS, "chorad_restart_would_fail", MAX, "settings")              \
+    X(SETTINGS_CHECKED, "chorad_settings_file_checked", MAX, "")               \
+    X(BACKUP_DIR_USABLE, "chorad_backup_directory_usable", MAX, "")            \
+    X(NEXT_CA, "chorad_managed_ca_id", MAX, "role=\"next\"")                   \
+    X(PREVIOUS_CA, "chorad_managed_ca_id", MAX, "role=\"previous\"")           \
+    DOCTOR_TRUST_FACTS(X, CLIENT_CA, "trusted-ca-file")                        \
+    DOCTOR_TRUST_FACTS(X, PEER_CA, "peer-trusted-ca-file")                     \
+    DOCTOR_TRUST_FACTS(X, CLIENT_CRL, "client-crl-file")                       \
+    DOCTOR_TRUST_FACTS(X, PEER_CRL, "peer-crl-file")                           \
     DOCTOR_CERT_FACTS(X, SERVER, "cert-file")                                  \
     DOCTOR_CERT_FACTS(X, CLIENT, "client-cert-file")                           \
     DOCTOR_CERT_FACTS(X, PEER, "peer-cert-file")                               \
@@ -80,6 +89,10 @@
       "flag=\"" flag "\"")                                                     \
     X(name##_LIFETIME, "chorad_tls_certificate_lifetime_seconds", MIN,         \
       "flag=\"" flag "\"")
+
+#define DOCTOR_TRUST_FACTS(X, name, flag)                                      \
+    X(name##_COUNT, "chorad_tls_trust_entries", MAX, "flag=\"" flag "\"")      \
+    X(name##_DIGEST, "chorad_tls_trust_digest", MAX, "flag=\"" flag "\"")
 
 enum doctor_fact {
 #define X(name, metric, combine, label) DOCTOR_##name,
@@ -222,6 +235,20 @@ struct doctor_space {
     struct doctor_text error;
 };
 
+/* What the collector has found on the managed host that it runs on. The texts are borrowed
+ * and printable. Each is NULL if there is no such problem. */
+struct doctor_host {
+    const char *settings_file; /* NULL: it was not read */
+    const char
+        *settings_error; /* why a member would not start with that file */
+    const char *settings_warning; /* a line in it that has no effect */
+    bool is_stopped;              /* its member has no process */
+    /* Why the stopped member does not start, and what to do, as sentences. */
+    const char *obstacle;
+    const char *remedy;
+    const char *command;
+};
+
 /* About 500 kB. Zeroed memory is an empty cluster. */
 struct doctor_cluster {
     struct doctor_member members[DOCTOR_MEMBERS_MAX];
@@ -250,6 +277,7 @@ struct doctor_cluster {
     bool client_cert_is_hosts; /* it is admin.pem of the local member */
     bool
         on_managed_host; /* the collector runs on a host of this managed cluster */
+    struct doctor_host host; /* of the member that `is_local` */
     /* For a data directory, whose member is the only reachable one. */
     bool offline;
     const char *data_dir;          /* borrowed */
@@ -327,10 +355,11 @@ enum doctor_severity {
 /* Adds these fields to `out`, and returns the worst severity:
  *
  *   status    "ok", "incomplete", "warning" or "critical"
- *   findings  [{severity, check, member?, problem, remedy, command}], worst first
+ *   findings  [{severity, check, member?, members, problem, remedy, command}], worst first
  *   skipped   [{check, reason, members, failed}]
  *
- * `command` is "" unless a command solves the problem as it is printed. `failed` is false
+ * Members with a common cause share a finding, and `member` is the first of
+ * `members`. `command` is "" unless a command solves the problem as it is printed. `failed` is false
  * if this kind of server or examination can never supply the facts. */
 enum doctor_severity doctor_diagnose(const struct doctor_cluster *cluster,
                                      struct json_object *out);

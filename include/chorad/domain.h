@@ -16,7 +16,8 @@ struct domain_config {
     int64_t min_ttl_s;
     bool lease_checkpoint;
     bool lease_checkpoint_persist;
-    unsigned bcrypt_cost; /* `legacy_cost` of auth_open */
+    uint64_t slow_apply_ns; /* as in struct apply_config */
+    unsigned bcrypt_cost;   /* `legacy_cost` of auth_open */
 };
 
 /* The owner sets the first block of fields before domain_open, and zeroes the others. */

@@ -151,8 +151,15 @@ struct rpc_call {
     struct bytes tracestate;
     /* Of the call's connection (base/budget.h); lives as long as the call. */
     struct budget_account *account;
+    /* Only during `on_status` of a unary call: the response's length, and its bytes
+     * before any that a source produces. */
+    size_t response_len;
+    struct bytes response;
     /* For the service's use. */
     void *state;
+    const char *user;                  /* for the logs, once it is known */
+    bool is_audited;                   /* the audit log has its outcome */
+    bool is_reported;                  /* the server log needs no more */
     const char *error_text;            /* for a later rpc_fail_text */
     uint64_t phase_end_ns[RPC_PHASES]; /* zeroed */
 };

@@ -23,4 +23,21 @@ struct log_rotation {
 int logrotate_set_outputs(const char *const *outputs, size_t n,
                           const struct log_rotation *rotation, size_t *bad);
 
+/* ---- the backups of any log ---- */
+
+struct log_backup {
+    char *path;
+    int64_t time_ms; /* Unix time, parsed from its name */
+    bool compressed;
+};
+
+/* Returns the path of a backup that is rotated at this time. The caller frees it. */
+char *log_backup_path(const char *path, int64_t time_ms, bool local_time);
+
+/* Lists the backups of the log at `path`, newest first. A file and its compressed
+ * copy are separate entries. Fails with the errors of opendir(3). */
+int log_backups_list(const char *path, bool local_time, struct log_backup **out,
+                     size_t *n);
+void log_backups_free(struct log_backup *backups, size_t n);
+
 #endif

@@ -3,7 +3,8 @@
  *
  *   host.json                  struct managed_host
  *   ca.pem, ca.key             the CA of clients and of the client ports
- *   peer-ca.pem, peer-ca.key   the CA of peers
+ *   peer-ca.pem, peer-ca.key   the CA of peers; chorad/managed_rotation.h describes how
+ *                              both CAs are replaced
  *   server.*, peer.*, admin.*  this host's certificates and keys
  *   peers                      the other members, in the form of --initial-cluster
  *   revocations                the cluster's revocations of clients, one role's name per line
@@ -53,6 +54,9 @@ int managed_check_address(const char *address, struct errmsg *msg);
 bool managed_port_is_valid(int64_t port);
 /* Returns "https://address:port". The caller frees it. */
 char *managed_url(const char *address, int port);
+/* Returns the client URLs of the peers that the directory records, separated by commas. The
+ * caller frees them. */
+char *managed_peer_endpoints(const char *dir);
 
 /* Writes the SHA-256 of `data`, as sha256sum prints it. */
 void managed_digest(struct bytes data, char out[MANAGED_HEX_SIZE]);

@@ -371,6 +371,15 @@ typedef void (*mvcc_found_cb)(void *arg, struct mvcc_rev rev);
 bool mvcc_search_changes(struct mvcc_reader *reader, struct mvcc_search *search,
                          int64_t *budget, mvcc_found_cb found, void *arg);
 
+/* Calls `visit` with each change that the index has for the search's range and revisions, in
+ * key order. That includes the compacted revision in which a live key was last written. `visit`
+ * runs under the index lock. `resume` is not used. */
+typedef void (*mvcc_revision_cb)(void *arg, struct bytes key, int64_t rev,
+                                 bool tombstone);
+void mvcc_visit_revisions(struct mvcc_reader *reader,
+                          const struct mvcc_search *search,
+                          mvcc_revision_cb visit, void *arg);
+
 /* ---- writing: the loop thread only ------------------------------------ */
 
 /* Begins a write transaction; only one may be open. All its changes share main =

@@ -57,6 +57,7 @@
 #include "chorad/feed.h"
 #include "chorad/lease.h"
 #include "chorad/mvcc.h"
+#include "chorad/node_audit.h"
 #include "chorad/node_calls.h"
 #include "chorad/node_config.h"
 #include "chorad/node_request.h"
@@ -181,6 +182,18 @@ bool node_renew_cancel(struct node *node, struct node_renewal *renewal);
 
 /* Queries the leader for a lease's TTL and, optionally, its keys. */
 void node_lease_info(struct node *node, struct node_lease_query *query);
+
+/* ---- the audit log ---- */
+
+/* Returns whether this member keeps one. The next two functions require that. Any thread. */
+bool node_has_audit_log(const struct node *node);
+/* Records a write of keys or leases that has taken effect. Call it from the request's `done`. */
+void node_audit_write(struct node *node, const struct node_caller *caller,
+                      const struct node_request *request);
+/* Records any other outcome. It sets the record's time and position. Any thread. */
+void node_audit_record(struct node *node, Chorad__AuditRecord *record);
+/* Searches the audit logs of all members. */
+void node_search_audit(struct node *node, struct node_audit_search *search);
 
 /* ---- tasks and blocking work ---- */
 

@@ -108,6 +108,9 @@ struct node_config {
 
     struct node_backup_config backup;
 
+    const char *audit_dir; /* NULL: no audit log */
+    uint64_t audit_bytes;
+
     uint64_t warn_apply_ns;
     bool lease_checkpoint; /* record the remaining TTLs of leases in the log */
     /* Store those TTLs even below cluster version 3.6. */

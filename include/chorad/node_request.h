@@ -45,7 +45,8 @@ struct node_request {
 
     /* Set when `done` is called. */
     int err;
-    struct buf body; /* the encoded response; `done` must take or close it */
+    struct buf body;  /* the encoded response; `done` must take or close it */
+    int64_t revision; /* that its entry has created, or 0 */
 
     /* Monotonic, for traces and the slow-request log; 0 if it did not happen. */
     uint64_t queued_ns;

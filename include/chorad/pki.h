@@ -13,9 +13,15 @@
 /* Returns the period of a certificate that is issued now. */
 struct tls_validity pki_period(int64_t lifetime_s);
 
-/* Close `out` even after an error. */
+/* Close `out` even after an error. During a rotation, a CA's files have two certificates and
+ * can have two keys. The key of the first certificate then comes first in `out`. */
 int pki_read(const char *dir, const char *name, struct tls_pair *out,
              struct errmsg *msg);
+/* The same for the CA that signs clients' certificates. During a rotation, that is the new
+ * one from the start, so that each client needs only one renewal. Sets *is_early if the CA
+ * does not sign this host's own certificates yet. */
+int pki_read_client_ca(const char *dir, struct tls_pair *out, bool *is_early,
+                       struct errmsg *msg);
 int pki_write(const char *dir, const char *name, const struct tls_pair *pair,
               struct errmsg *msg);
 
@@ -36,7 +42,7 @@ int pki_renew(const char *path, const struct tls_pair *ca, int64_t lifetime_s,
 
 /* Checks that the name fits into a certificate. */
 int pki_check_client_name(const char *user, struct errmsg *msg);
-/* Issues the certificate that `record` describes, and sets its times. */
+/* Issues the certificate that `record` describes, and sets its times and its CA. */
 int pki_issue_client(const char *dir, const char *name,
                      struct certificate_record *record, int64_t lifetime_s,
                      const struct tls_pair *ca, struct errmsg *msg);

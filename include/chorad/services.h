@@ -5,7 +5,6 @@
 
 #include "chorad/grpc.h"
 #include "services/config.h"
-#include "services/spans.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -42,6 +41,10 @@ bool services_repairs_damage(void *ctx);
  * catch up, after its startup or with a token that another member has just issued, or
  * may have to go to another member. */
 bool services_admit(void *ctx, struct rpc_call *call);
+
+/* For struct rpc_config: traces, logs and audits a call that has ended. */
+void services_on_status(struct rpc_call *call, enum grpc_code code,
+                        const char *text);
 
 /* Ends the streams that this member cannot serve, and updates the Health service. Call it
  * on the main loop this often per election timeout, and not after rpc_stop has begun. */

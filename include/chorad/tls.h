@@ -144,6 +144,25 @@ int64_t tls_expires_s(struct tls *tls, enum tls_file file);
 /* Returns the length of the validity period of that earliest certificate, or 0. */
 int64_t tls_lifetime_s(struct tls *tls, enum tls_file file);
 
+/* A CA's ID is the first 32 bits of its key identifier, and 0 stands for none. The CA that
+ * replaces another has the same name, and starts later. */
+struct tls_ca_ids {
+    uint32_t signer;
+    uint32_t next;     /* a trusted CA that replaces the signer */
+    uint32_t previous; /* a trusted CA that the signer replaces */
+};
+/* Returns the CAs in use. The signer is that of the own certificate. */
+struct tls_ca_ids tls_loaded_cas(struct tls *tls);
+
+/* What a CA file trusts, or a CRL file revokes. Equal entries in any order give the same
+ * digest, and no entries give 0. The digest detects mistakes, not attacks. */
+struct tls_trust {
+    uint32_t entries;
+    uint32_t digest;
+};
+/* `file` is TLS_CA or TLS_CRL. */
+struct tls_trust tls_trust_of(struct tls *tls, enum tls_file file);
+
 /* ---- sessions ---------------------------------------------------------- */
 
 /* True if `byte` begins a TLS handshake record, rather than plain HTTP. */
@@ -221,6 +240,7 @@ struct tls_identity {
     struct tls_list organizations;
     struct tls_list units; /* the subject's organizational units */
     struct tls_validity validity;
+    uint32_t ca_id; /* of its issuer, as in struct tls_ca_ids */
     struct tls_list dns_names;
     struct tls_list ip_addresses;
 };
@@ -324,6 +344,23 @@ int tls_renew(struct bytes cert, const struct tls_pair *ca,
 /* Appends to the PEM text `bundle` the certificates of `cas` that it lacks. Returns whether
  * the two had a certificate in common. */
 bool tls_extend_bundle(struct buf *bundle, struct bytes cas);
+
+/* Describes the PEM text `bundle`. The signer is its first certificate. */
+int tls_bundle_cas(struct bytes bundle, struct tls_ca_ids *out,
+                   struct errmsg *msg);
+/* Appends the certificate of that signer alone. */
+int tls_bundle_signer(struct bytes bundle, struct buf *out, struct errmsg *msg);
+
+struct tls_ca_choice {
+    uint32_t signer;
+    uint32_t dropped; /* 0: none */
+    bool is_alone;    /* all other CAs are dropped */
+};
+/* Copies a bundle of CAs and its keys, which can be in any order. The chosen signer and its key
+ * come first. The only other key that stays is that of the CA that replaces it. ERR_NOTFOUND:
+ * the signer or its key is missing. Close `out` even after an error. */
+int tls_choose_cas(const struct tls_pair *cas, struct tls_ca_choice choice,
+                   struct tls_pair *out, struct errmsg *msg);
 
 /* Creates the self-signed certificate of --auto-tls, with etcd's properties, as
  * <dir>/cert.pem and <dir>/key.pem, unless both exist and are valid for 30 more

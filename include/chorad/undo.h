@@ -50,6 +50,9 @@ struct undo_key {
  * `until_revision` of 0 means that there is none. */
 enum undo_action undo_plan(const struct undo_key *key, int64_t until_revision);
 
+/* Whether the key existed at the target revision, and was missing at the until revision. */
+bool undo_was_deleted(const struct undo_key *key, int64_t until_revision);
+
 /* Whether one history can contain both versions: a key that has not been
  * written since the target revision must be identical there. */
 bool undo_is_consistent(const struct undo_key *key, int64_t target_revision);
@@ -91,7 +94,9 @@ struct undo_run {
     int64_t until_revision;
     bool
         is_unrelated; /* the target is from another history, so it may contradict keys */
-    bool apply; /* false: a preview, which writes nothing */
+    bool
+        only_deletes; /* consider only the keys for which undo_was_deleted holds */
+    bool apply;       /* false: a preview, which writes nothing */
     /* Optional. Receives the outcome for each key that differs, in key order. */
     void (*report)(void *arg, enum undo_action action, struct bytes key,
                    int64_t lease);

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ENV_FILE_MAX_BYTES ((size_t)1 << 20)
 #define ENV_NAME_CHARS                                                         \
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 /* A backslash escapes only these between double quotes. */
@@ -110,7 +109,7 @@ void env_file_parse(struct bytes text, struct env_list *list)
 int env_file_read(const char *path, struct env_list *list, struct errmsg *msg)
 {
     struct buf text = {0};
-    int err = file_read(path, ENV_FILE_MAX_BYTES, &text, msg);
+    int err = file_read(path, ENV_FILE_BYTES_MAX, &text, msg);
 
     env_file_parse(bytes_of(text.data, text.len), list);
     buf_close(&text);

@@ -15,8 +15,7 @@ static uint32_t decode(const uint8_t *at, size_t len)
     return code;
 }
 
-/* Returns the length of the first character, or 0 if it is not printable. */
-static size_t printable_length(const uint8_t *at, size_t left)
+size_t quote_printable_length(const uint8_t *at, size_t left)
 {
     static const uint32_t hidden[][2] = {
         {0x00, 0x1f},     {0x7f, 0x9f},     {0x061c, 0x061c}, {0x200b, 0x200f},
@@ -44,7 +43,7 @@ void quote_like_go(struct buf *out, struct bytes bytes)
 
         if (code != NULL)
             buf_printf(out, "\\%c", named[code - codes]);
-        else if (printable_length(next, bytes.len - at) > 0)
+        else if (quote_printable_length(next, bytes.len - at) > 0)
             buf_append(out, next, len);
         else if (len > 1)
             buf_printf(out, "\\u%04x", decode(next, len));
@@ -69,7 +68,7 @@ bool quote_is_printable(struct bytes bytes)
     size_t len = 1;
 
     for (size_t at = 0; at < bytes.len && len > 0; at += len)
-        len = printable_length(bytes.data + at, bytes.len - at);
+        len = quote_printable_length(bytes.data + at, bytes.len - at);
     return len > 0;
 }
 
@@ -78,7 +77,7 @@ static void append_escaped(struct buf *out, struct bytes bytes, uint8_t quote)
     buf_append(out, &quote, 1);
     for (size_t at = 0; at < bytes.len;) {
         const uint8_t *next = bytes.data + at;
-        size_t len = printable_length(next, bytes.len - at);
+        size_t len = quote_printable_length(next, bytes.len - at);
 
         if (*next == quote || *next == '\\')
             buf_append(out, "\\", 1);
@@ -93,6 +92,45 @@ static void append_escaped(struct buf *out, struct bytes bytes, uint8_t quote)
 void quote_bytes(struct buf *out, struct bytes bytes)
 {
     append_escaped(out, bytes, '"');
+}
+
+/* Writes at most four bytes for each byte, and returns their number. */
+static size_t write_hex_escaped(char *out, struct bytes bytes)
+{
+    size_t n = 0;
+
+    for (size_t at = 0; at < bytes.len;) {
+        const uint8_t *next = bytes.data + at;
+        size_t len = *next >= ' ' && *next <= '~'
+                         ? *next != '\\' && *next != '"'
+                         : quote_printable_length(next, bytes.len - at);
+
+        if (len == 0) {
+            out[n++] = '\\';
+            out[n++] = 'x';
+            out[n++] = "0123456789abcdef"[*next >> 4];
+            out[n++] = "0123456789abcdef"[*next & 15];
+            at++;
+        }
+        for (; len > 0; len--)
+            out[n++] = (char)bytes.data[at++];
+    }
+    return n;
+}
+
+void quote_escape(struct buf *out, struct bytes bytes)
+{
+    char *at = (char *)buf_reserve(out, 4 * bytes.len + 1);
+
+    out->len += write_hex_escaped(at, bytes);
+}
+
+char *quote_escape_text(struct arena *arena, struct bytes bytes)
+{
+    char *text = arena_alloc(arena, 4 * bytes.len + 1);
+
+    text[write_hex_escaped(text, bytes)] = '\0';
+    return text;
 }
 
 static bool is_plain_word(struct bytes bytes)

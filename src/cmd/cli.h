@@ -61,12 +61,15 @@ struct cluster_options {
     const char *cert_lifetime;
     const char *ttl;
     const char *token_file;
-    struct server_flag server_flags[SERVER_FLAGS_MAX]; /* of init and join */
+    struct server_flag
+        server_flags[SERVER_FLAGS_MAX]; /* of init, join and set */
     size_t server_flag_count;
     const char *from;
     const char *join;
+    const char *restart_timeout;
     uint64_t port;
     bool skip_backup_check;
+    bool force;
     bool dry_run;
 };
 
@@ -103,14 +106,18 @@ struct options {
     const char *start_empty_after;
     const char *separator;
     const char *limit;
+    const char *since;
+    const char *by;
     const char *folder; /* --out of an application */
     uint64_t top;
+    uint64_t last;
     uint64_t to_revision;
     uint64_t until_revision;
     uint64_t days;
     uint64_t revocation;
     uint64_t rev;
     uint64_t bump_revision;
+    bool only_deletes;
     bool skip_hash_check;
     bool mark_compacted;
     bool progress;
@@ -163,6 +170,8 @@ struct options {
 #define F_INIT FLAG_GROUP(26)
 #define F_INVITE FLAG_GROUP(27)
 #define F_JOIN FLAG_GROUP(28)
+#define F_SET FLAG_GROUP(50)
+#define F_ROTATE FLAG_GROUP(51)
 #define F_FROM FLAG_GROUP(34)
 #define F_HOST_RESTORE FLAG_GROUP(35)
 #define F_SOURCE                                                               \
@@ -177,6 +186,7 @@ struct options {
 #define F_APP_ADD FLAG_GROUP(40)
 #define F_APP_RENEW FLAG_GROUP(41)
 #define F_APP_REVOKE FLAG_GROUP(42)
+#define F_CHANGES FLAG_GROUP(43) /* the conditions of `chorad history` */
 
 struct flag_info {
     uint64_t flag; /* its group */

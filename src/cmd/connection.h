@@ -20,6 +20,10 @@ int tool_connection_init(struct tool_connection *connection,
  * settings are given. Prints an error, and returns an `enum exit_code`. */
 int tool_connection_find(struct tool_connection *connection,
                          const struct options *options);
+/* The same, but uses this host's admin certificate even if its member does not respond, unless
+ * the host's settings do not name the cluster directory and another server is running. */
+int tool_connection_find_host(struct tool_connection *connection,
+                              const struct options *options);
 /* Explains --dir if the command has failed without credentials on a managed host. */
 void tool_connection_advise(const struct tool_connection *connection, int code);
 void tool_connection_close(struct tool_connection *connection);

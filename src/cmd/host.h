@@ -54,6 +54,17 @@ void host_tasks_stop(struct host_tasks *tasks);
 /* Waits for the jobs, and frees `tasks`. Accepts NULL. */
 void host_tasks_close(struct host_tasks *tasks);
 
+/* Returns a flag's value in a form that is equal for all its spellings, and for the default.
+ * Needs config_settle. The caller frees the result. */
+char *host_setting_text(const struct config *config, const char *flag);
+/* The same for the URL of a backup location or an S3 endpoint. */
+char *host_location_text(const char *url);
+
+/* A managed member exports digests of those texts, for "chorad cluster set" to compare. */
+#define HOST_SETTING_METRIC "chorad_managed_setting_digest"
+/* Returns 0 for a password, and for a flag of the host that is not set. */
+uint32_t host_setting_digest(const struct config *config, const char *flag);
+
 /* As objstore_open, with the short timeouts that suit a waiting operator. */
 int host_backup_open(const struct config_backup *backup, struct objstore **out,
                      struct errmsg *msg);

@@ -28,8 +28,8 @@ int place_open(struct place *place, const struct options *options,
 void place_close(struct place *place);
 
 /* Creates `dir` with an empty <dir>/member.tmp in it. `dir` must be absent or empty,
- * except for lost+found and the member.tmp of an interrupted attempt, which is
- * removed. */
+ * except for lost+found, DATA_AUDIT and the member.tmp of an interrupted attempt, which
+ * is removed. */
 int place_prepare(const char *dir, struct errmsg *msg);
 /* Durably renames <dir>/member.tmp to <dir>/member. */
 int place_finish(const char *dir, struct errmsg *msg);

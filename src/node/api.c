@@ -250,6 +250,27 @@ void node_ask_room(struct node *node, struct node_room_request *request)
     quota_ask_room(&node->quota, request);
 }
 
+bool node_has_audit_log(const struct node *node)
+{
+    return node->auditor.log != NULL;
+}
+
+void node_audit_write(struct node *node, const struct node_caller *caller,
+                      const struct node_request *request)
+{
+    auditor_record_write(&node->auditor, caller, request);
+}
+
+void node_audit_record(struct node *node, Chorad__AuditRecord *record)
+{
+    auditor_record(&node->auditor, record);
+}
+
+void node_search_audit(struct node *node, struct node_audit_search *search)
+{
+    auditor_search_all(&node->auditor, search);
+}
+
 struct mvcc *node_mvcc(struct node *node)
 {
     return node->domain.mvcc;

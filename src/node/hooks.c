@@ -106,6 +106,8 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
         *rest = result.rest;
     else
         query_remainder_close(&result.rest);
+    if (request != NULL)
+        request->revision = result.revision;
     if (request != NULL && result.deferred)
         engine_respond_later(engine, request, &result.body);
     else if (request != NULL)
@@ -204,6 +206,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
     startup_check(&node->startup, now_ns);
     token_file_check(&node->token_file, now_ns);
     token_pulls_check(&node->token_pulls, now_ns);
+    auditor_check(&node->auditor, now_ns);
     if (node->engine.halted)
         return;
     standing_check(node->standing, atomic_load(&node->maintenance.published));

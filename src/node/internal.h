@@ -10,6 +10,7 @@
  *   standing     decides whether this member may vote and serve
  *   members      manages the membership, the transport and the cluster version
  *   rejoin       replaces a member that lost its data
+ *   audit        records changes in the audit log, and searches those of all members
  *   leases       renews, queries and expires leases
  *   tokens       shares simple tokens with the other members, and saves them
  *   snapshot     releases the WAL, and sends and installs snapshots
@@ -25,6 +26,7 @@
 #define CHORAD_NODE_INTERNAL_H
 
 #include "chorad/node.h"
+#include "node/audit.h"
 #include "node/backup.h"
 #include "node/domain.h"
 #include "node/engine.h"
@@ -48,6 +50,7 @@ struct node {
     struct standing *standing;
     struct members members;
     struct rejoin rejoin;
+    struct auditor auditor;
     struct leases leases;
     struct token_pulls token_pulls;
     struct token_file token_file;

@@ -3,6 +3,7 @@
 #ifndef CHORAD_NODE_LEASES_H
 #define CHORAD_NODE_LEASES_H
 
+#include "node/audit.h"
 #include "node/leases/horizon.h"
 #include "node/members.h"
 
@@ -10,6 +11,7 @@ struct leases {
     struct engine *engine;
     struct domain *domain;
     struct members *members;
+    struct auditor *auditor;
 
     /* Renewals for the leader: those in the message in flight, and those queued
      * for the next message. */

@@ -45,6 +45,7 @@ struct members {
 
     uint64_t leader_seen_ns;
     uint64_t quorum_log_ns;   /* when a lost quorum may be logged again */
+    uint64_t refusal_log_ns;  /* when a refused addition may be logged again */
     enum defrag_claim defrag; /* for the status */
     /* Returns the backup's part of the status. NULL without a backup URL. */
     struct backup_status (*backup_status)(const void *arg);

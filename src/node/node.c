@@ -20,8 +20,11 @@ static void tie_parts(struct node *node)
     list_init(&members->remote.forwards);
     members->standing = node->standing = standing_new(config, &members->remote);
     node->rejoin.members = members;
-    node->leases =
-        (struct leases){.engine = engine, .domain = domain, .members = members};
+    auditor_init(&node->auditor, members);
+    node->leases = (struct leases){.engine = engine,
+                                   .domain = domain,
+                                   .members = members,
+                                   .auditor = &node->auditor};
     node->snapshotter = (struct snapshotter){.config = config,
                                              .engine = engine,
                                              .domain = domain,
@@ -56,6 +59,7 @@ static void tie_parts(struct node *node)
                                        .standing = node->standing,
                                        .members = members,
                                        .rejoin = &node->rejoin,
+                                       .auditor = &node->auditor,
                                        .leases = &node->leases,
                                        .damage = &node->damage,
                                        .snapshotter = &node->snapshotter};
@@ -86,6 +90,8 @@ static int open_parts(struct node *node, struct errmsg *msg)
 
     if (err == 0)
         err = startup_run(&node->startup, &start, msg);
+    if (err == 0)
+        err = auditor_open(&node->auditor, msg);
     if (err == 0) {
         domain_start(&node->domain);
         err = wal_writer_start(&node->engine.writer, node->engine.wal, msg);
@@ -107,6 +113,7 @@ static void close_parts(struct node *node)
 {
     uploader_close(node->uploader);
     engine_shut(&node->engine);
+    auditor_close(&node->auditor);
     snapshotter_shut(&node->snapshotter);
     token_file_save(&node->token_file);
     domain_close(&node->domain);
@@ -176,6 +183,7 @@ void node_stop(struct node *node)
     lessor_demote(node->domain.lessor);
     remote_fail_forwards(&node->members.remote, ERR_STOPPED);
     token_pulls_check(&node->token_pulls, clock_mono_ns());
+    auditor_check(&node->auditor, clock_mono_ns());
 }
 
 /* ---- closing: transport, background jobs, WAL and store, handles ---- */

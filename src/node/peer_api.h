@@ -15,6 +15,7 @@ struct peer_api {
     struct standing *standing;
     struct members *members;
     struct rejoin *rejoin;
+    struct auditor *auditor;
     struct leases *leases;
     struct snapshotter *snapshotter;
     struct damage *damage;

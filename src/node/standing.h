@@ -153,6 +153,10 @@ int standing_end_forcing(struct standing *standing, bool by_flag, uint64_t term,
 
 /* Gives the current identity to the transport. */
 void standing_publish_identity(struct standing *standing);
+/* Returns whether the text of an identity has this member's directory id, which only members
+ * know. It authorizes a request whose sender has checked its client's permission. */
+bool standing_is_members_identity(const struct standing *standing,
+                                  struct bytes text);
 /* Implements the transport's `admit` callback: decides whether to accept
  * messages from a peer with that identity. */
 enum peers_verdict standing_admit_peer(struct standing *standing, uint64_t from,

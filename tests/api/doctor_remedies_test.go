@@ -19,7 +19,7 @@ import (
 // TestDoctorRemedies runs the scenarios of testdata/manual/doctor.sh on the manual's hosts.
 func TestDoctorRemedies(t *testing.T) {
 	t.Parallel()
-	for _, scenario := range []string{"quorum", "settings", "space", "certificates", "members"} {
+	for _, scenario := range []string{"quorum", "settings", "space", "certificates", "members", "managed"} {
 		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
 			if scenario == "members" {
@@ -30,7 +30,9 @@ func TestDoctorRemedies(t *testing.T) {
 			if scenario == "space" {
 				script.text.WriteString("small_quota\n")
 			}
-			script.add("docs/hand-built.md", "set-up-three-hosts-with-tls-and-authentication")
+			if scenario != "managed" {
+				script.add("docs/hand-built.md", "set-up-three-hosts-with-tls-and-authentication")
+			}
 			fmt.Fprintf(&script.text, ". \"$here/doctor.sh\"\nscenario_%s\n", scenario)
 			script.run()
 		})

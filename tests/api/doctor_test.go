@@ -156,7 +156,7 @@ func TestDoctorSoundCluster(t *testing.T) {
 	}
 	d.want(t, 3, `warning quorum m3: .*2 of 3 voters respond`)
 	if text := mustTool(t, "doctor", "--data-dir", stopped.DataDir); strings.Contains(text, "integrity") ||
-		!strings.Contains(text, "\nThe checks that apply found nothing.") {
+		!strings.HasPrefix(text, "The checks that apply found nothing.") || strings.Count(text, "\n") > 6 {
 		t.Error(text)
 	}
 	segments, _ := filepath.Glob(stopped.DataDir + "/member/wal/*.wal")
@@ -249,11 +249,9 @@ func TestDoctorPlantedProblems(t *testing.T) {
 
 	planted := []string{
 		`warning quorum [0-9a-f]+: .*3 of 4 voters respond.* \$ .*etcdctl member remove`,
-		`warning tolerance : Voting members: 4\.`,
-		`critical alarms : The NOSPACE `,
+		`critical alarms : The NOSPACE .* of m1 takes .* of the 4\.0 MB quota`,
 		`warning versions : .*etcd 3\.7`,
-		`quota m1: The database takes .* of the 4\.0 MB quota`,
-		`warning settings m1: It runs with --quota-backend-bytes=4000000,`,
+		`warning settings m[12]: It runs with .*--quota-backend-bytes=4000000\b`,
 		`fsync m2: .*more than \d+ ms`,
 		`warning clock m2: .*at least 3[56]\d\d\.\d s`,
 		`warning descriptors m1: .*limit is 1024\. \$ $`,
@@ -278,8 +276,12 @@ func TestDoctorPlantedProblems(t *testing.T) {
 	})...)
 	text := tool(t, doctorArgs("--endpoints", endpoints)...).Stdout
 	t.Log("\n" + text)
-	if !strings.HasPrefix(text, "CRITICAL ") || !strings.Contains(text, "\n  memory on m3: ") {
-		t.Error("the text lacks the worst finding or the skipped checks")
+	if !regexp.MustCompile(`(?s)^\d+ problems found[^\n]*\n\nCRITICAL .*\n  \d+ checks need facts`).MatchString(text) {
+		t.Error("the text does not have the verdict, the worst finding and the skipped checks in this order")
+	}
+	// The JSON has one finding for each member, and the text one for both.
+	if strings.Contains(text, "tmpfs") && !regexp.MustCompile(`file-system on m\d, m\d: `).MatchString(text) {
+		t.Error("the text does not merge the members' equal findings")
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -58,10 +59,17 @@ func readRepositoryFile(t *testing.T, path string) string {
 
 func readManualPage(t *testing.T, path string) manualPage {
 	t.Helper()
+	return readPageBelow(t, harness.Root(), path)
+}
+
+func readPageBelow(t *testing.T, root, path string) manualPage {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, path))
+	harness.Must(t, err)
 	page := manualPage{anchors: map[string]bool{}}
 	var block *manualStep
 	section, previous := "", ""
-	for i, line := range strings.Split(readRepositoryFile(t, path), "\n") {
+	for i, line := range strings.Split(string(text), "\n") {
 		info, fence := strings.CutPrefix(strings.TrimSpace(line), "```")
 		heading := headingPattern.FindStringSubmatch(line)
 		hidden := hiddenPattern.FindStringSubmatch(line)
@@ -112,38 +120,59 @@ func markdownFiles(t *testing.T, patterns ...string) []string {
 	return paths
 }
 
-// TestManualLinks checks every relative link and anchor, and that the README
-// links to every page. Links to other sites are not fetched.
+// checkLinks checks the relative links and anchors of a page below root, and returns the
+// files that they name. Links to other sites are not fetched.
+func checkLinks(t *testing.T, root, path string) []string {
+	var targets []string
+	for _, link := range readPageBelow(t, root, path).links {
+		if strings.Contains(link.target, "://") {
+			continue
+		}
+		file, anchor, hasAnchor := strings.Cut(link.target, "#")
+		target := path
+		if file != "" {
+			target = filepath.Join(filepath.Dir(path), file)
+		}
+		targets = append(targets, target)
+		if _, err := os.Stat(filepath.Join(root, target)); err != nil || !filepath.IsLocal(target) {
+			t.Errorf("%s:%d: %s does not exist", path, link.line, target)
+		} else if hasAnchor && !readPageBelow(t, root, target).anchors[anchor] {
+			t.Errorf("%s:%d: %s has no heading #%s", path, link.line, target, anchor)
+		}
+	}
+	return targets
+}
+
+// TestManualLinks checks the links in the source tree, and in the copy of the manual that
+// the package and the tarball have. In both, the README must link to every page.
 func TestManualLinks(t *testing.T) {
 	t.Parallel()
-	inReadme := map[string]bool{}
-	for _, path := range markdownFiles(t, "*.md", "docs/*.md", "docs/*/*.md",
-		"tests/*/*.md") {
-		for _, link := range readManualPage(t, path).links {
-			if strings.Contains(link.target, "://") {
-				continue
-			}
-			file, anchor, hasAnchor := strings.Cut(link.target, "#")
-			target := path
-			if file != "" {
-				target = filepath.Join(filepath.Dir(path), file)
-			}
-			if path == "README.md" {
-				inReadme[target] = true
-			}
-			if _, err := os.Stat(filepath.Join(harness.Root(), target)); err != nil {
-				t.Errorf("%s:%d: %s does not exist", path, link.line, target)
-			} else if hasAnchor && !readManualPage(t, target).anchors[anchor] {
-				t.Errorf("%s:%d: %s has no heading #%s", path, link.line,
-					target, anchor)
+	pages := markdownFiles(t, "docs/*.md", "docs/*/*.md")
+	check := func(t *testing.T, root string, others ...string) {
+		for _, path := range slices.Concat(pages, others) {
+			checkLinks(t, root, path)
+		}
+		inReadme := checkLinks(t, root, "README.md")
+		for _, path := range pages {
+			if !slices.Contains(inReadme, path) {
+				t.Errorf("README.md does not link to %s", path)
 			}
 		}
 	}
-	for _, path := range markdownFiles(t, "docs/*.md", "docs/*/*.md") {
-		if !inReadme[path] {
-			t.Errorf("README.md does not link to %s", path)
+	t.Run("source", func(t *testing.T) {
+		others := markdownFiles(t, "*.md", "tests/*/*.md")
+		check(t, harness.Root(), slices.DeleteFunc(others, func(path string) bool {
+			return path == "README.md"
+		})...)
+	})
+	t.Run("installed", func(t *testing.T) {
+		root := t.TempDir()
+		harness.Run(t, filepath.Join(harness.Root(), "packaging/copy-manual"), root).Expect(t, 0, "")
+		check(t, root, "CHANGELOG.md")
+		if !slices.Contains(checkLinks(t, root, "docs/monitoring.md"), "examples/alerts.yml") {
+			t.Error("the installed docs/monitoring.md does not link to the installed alert rules")
 		}
-	}
+	})
 }
 
 // TestManualMonitoring checks the manual against the source: it lists every metric

@@ -135,9 +135,13 @@ func (s *manualScript) run() {
 	if etcdctl == "" {
 		etcdctl = harness.OldTool(t, "etcdctl-3.4")
 	}
+	if strings.Contains(s.text.String(), "prometheus_package") {
+		harness.OldTool(t, "prometheus") // skips the page if Debian's package was not available
+	}
 	env := []string{"SANDBOX=" + s.dir, "REPOSITORY=" + harness.Root(),
 		"SERVICE_UID=" + owner, "CHORAD=" + harness.Chorad(t),
 		"MANUAL_ETCDCTL=" + etcdctl,
+		"TOOLS=" + filepath.Dir(harness.Tool(t, "versitygw")),
 		"OLD_ETCD=" + harness.Tool(t, "etcd-3.5"),
 		"NEW_ETCD=" + harness.Tool(t, "etcd")}
 	sandbox := filepath.Join(harness.Root(), "tests/api/testdata/manual/sandbox.sh")

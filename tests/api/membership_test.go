@@ -127,9 +127,19 @@ func (r *rehearsal) list(what string, at *harness.Server) {
 	r.note(what, reply, nil)
 }
 
+// changeMembers repeats a change that etcd dropped. chorad must not drop one.
+func changeMembers[Request, Response any](r *rehearsal,
+	call func(context.Context, Request, ...grpc.CallOption) (Response, error),
+	request Request) (Response, error) {
+	if r.cluster.Members[0].IsChorad() {
+		return call(timeout(r.t), request)
+	}
+	return unlessDropped(r.t, call, request)
+}
+
 func (r *rehearsal) add(what string, at *harness.Server, learner bool,
 	urls ...string) uint64 {
-	reply, err := r.members(at).MemberAdd(timeout(r.t),
+	reply, err := changeMembers(r, r.members(at).MemberAdd,
 		&pb.MemberAddRequest{PeerURLs: urls, IsLearner: learner})
 	if err != nil {
 		r.note(what, nil, err)
@@ -142,7 +152,7 @@ func (r *rehearsal) add(what string, at *harness.Server, learner bool,
 }
 
 func (r *rehearsal) remove(what string, at *harness.Server, id uint64) {
-	reply, err := r.members(at).MemberRemove(timeout(r.t),
+	reply, err := changeMembers(r, r.members(at).MemberRemove,
 		&pb.MemberRemoveRequest{ID: id})
 	if err != nil {
 		r.note(what, nil, err)
@@ -153,7 +163,7 @@ func (r *rehearsal) remove(what string, at *harness.Server, id uint64) {
 }
 
 func (r *rehearsal) promote(what string, at *harness.Server, id uint64) {
-	reply, err := r.members(at).MemberPromote(timeout(r.t),
+	reply, err := changeMembers(r, r.members(at).MemberPromote,
 		&pb.MemberPromoteRequest{ID: id})
 	if err != nil {
 		r.note(what, nil, err)
@@ -165,7 +175,7 @@ func (r *rehearsal) promote(what string, at *harness.Server, id uint64) {
 
 func (r *rehearsal) update(what string, at *harness.Server, id uint64,
 	urls ...string) {
-	_, err := r.members(at).MemberUpdate(timeout(r.t),
+	_, err := changeMembers(r, r.members(at).MemberUpdate,
 		&pb.MemberUpdateRequest{ID: id, PeerURLs: urls})
 	r.note(what, &pb.MemberUpdateResponse{}, err)
 }

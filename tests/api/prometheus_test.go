@@ -163,10 +163,10 @@ func dashboardQueries(t *testing.T) []string {
 func (p prometheus) checkQueries(t *testing.T) {
 	t.Helper()
 	metrics := regexp.MustCompile(`\b(chorad|etcd|process)_\w+`).FindAllString(readRepositoryFile(t, alertRules), -1)
-	// These need a certificate and an invalid Raft message; their own tests read them.
+	// These need a certificate, an audit log and an invalid Raft message; their own tests read them.
 	metrics = slices.DeleteFunc(metrics, func(name string) bool {
 		return name == "chorad_tls_certificate_expiry_seconds" || name == "chorad_peer_refused_messages_total" ||
-			name == "chorad_client_certificate_renew_within_seconds"
+			name == "chorad_client_certificate_renew_within_seconds" || name == "chorad_audit_dropped_lines_total"
 	})
 	for _, expression := range append(dashboardQueries(t), metrics...) {
 		if series, err := p.query(expression); err != nil || len(series) == 0 {

@@ -39,6 +39,9 @@ func TestPatroni(t *testing.T) {
 		t.Skip("no patroni: apt-get install --no-install-recommends patroni")
 	}
 	cluster := harness.StartCluster(t, harness.Options{}, "", "", "")
+	for _, member := range cluster.Members {
+		member.AwaitVersion(t)
+	}
 	first := cluster.Members[0]
 	for _, r := range [][2]string{
 		{"user/add", `{"name":"root","password":"pw"}`}, {"role/add", `{"name":"root"}`},

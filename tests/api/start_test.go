@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -86,6 +87,10 @@ func TestStartScript(t *testing.T) {
 	_, err = client.Put(timeout(t), "greeting", "hello")
 	if err != nil {
 		t.Errorf("put: %v", err)
+	}
+	history := tool(t, "history", "--endpoints", endpoints[0], "--command-timeout", "1m", "greeting")
+	if !regexp.MustCompile(`:\d+ +put +greeting`).MatchString(history.Stdout) {
+		t.Errorf("no audit log has the put: %+v", history)
 	}
 	list, err := client.MemberList(timeout(t))
 	if err != nil || len(list.Members) != 3 {

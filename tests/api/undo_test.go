@@ -297,7 +297,7 @@ func undoErrors(l undoLab) {
 		{1, "has been compacted", []any{"--to-revision", good, "--yes"}},
 		{1, "after the cluster's current", []any{"--to-revision", uint64(1) << 63}},
 		{128, "either --to-revision", nil},
-		{128, "Changes page", []any{"--to-time", "-15m"}},
+		{128, "chorad history", []any{"--to-time", "-15m"}},
 		{128, "must be greater", []any{"--to-revision", 5, "--until-revision", 5}},
 		{128, "simple or json", []any{"--to-revision", 5, "-w", "table"}},
 		{128, "positive duration", []any{"--to-revision", 5, "--dial-timeout", 5}},

@@ -255,11 +255,14 @@ func (v *visit) leases() {
 
 // unlessDropped repeats a membership change that timed out. An etcd leader drops a change
 // that arrives before it has applied the previous one, which a faster follower has answered.
+// etcd's MemberUpdate has no timeout of its own, so it then waits for the client's deadline.
 func unlessDropped[Request, Response any](t *testing.T,
 	call func(context.Context, Request, ...grpc.CallOption) (Response, error), request Request) (Response, error) {
 	for attempt := 1; ; attempt++ {
 		response, err := call(timeout(t), request)
-		if attempt == 3 || status.Convert(err).Message() != "etcdserver: request timed out" {
+		dropped := status.Code(err) == codes.DeadlineExceeded ||
+			status.Convert(err).Message() == "etcdserver: request timed out"
+		if attempt == 3 || !dropped {
 			return response, err
 		}
 	}

@@ -8,7 +8,7 @@ const DAY = 86400;
 test(() => {
   const app = (records, grants = []) => applications({ users: [{ name: "a:1", roles: [], grants }], records })[0];
   const state = (now, ...records) => certificateState(app(records), now * 1000);
-  const issued = (number, days) => `client-cert:a:1:${number}:0:${days * DAY}:user`;
+  const issued = (number, days) => `client-cert:a:1:${number}:0:${days * DAY}:user:77`;
 
   equal("no record", state(0, "client-cert:a:1:0:100:user", "revoked-client:a:1"), "none");
   equal("30 days left", state(335 * DAY, issued(0, 365)), "valid");

@@ -23,16 +23,21 @@ func metadata(name, title, description string) string {
 
 // fillRegistry writes a capability registry, then changes it. It returns the revision before the changes.
 func fillRegistry(m *member) string {
-	for i, area := range []string{"auth", "billing", "geo", "mail", "search"} {
+	for i, area := range []string{"auth", "billing", "catalog", "devex", "fraud", "geo", "ledger", "mail",
+		"media", "orders", "pricing", "search", "shipping", "support", "tax", "users"} {
 		for j, job := range []string{"api_gateway", "event_stream", "invoice_export", "report_builder"} {
 			name := "chora." + area + "." + job
 			prefix := "/chora/capabilities/" + name + "/"
 			title := strings.ToUpper(area[:1]) + area[1:] + " " + strings.ReplaceAll(job, "_", " ")
 			heartbeat := time.Now().Add(time.Duration(-3*i-j) * time.Second).UTC().Format(`"2006-01-02T15:04:05.000000Z"`)
 			m.put(prefix+"metadata", metadata(name, title, "Provides the "+title+" to agents, and responds within 20 ms."))
-			m.put(prefix+"type", `"service"`)
 			m.put(prefix+"version", fmt.Sprintf(`"%d.%d.0"`, i+1, j))
 			m.put(prefix+"dependencies", `["chora.auth.api_gateway"]`)
+			if (i+j)%5 == 4 {
+				m.put(prefix+"type", `"pattern"`)
+				continue
+			}
+			m.put(prefix+"type", `"service"`)
 			lease := m.call("/v3/lease/grant", object{"TTL": fmt.Sprint(600 + 60*j)})["ID"]
 			m.call("/v3/kv/put", object{"key": encode(prefix + "health"), "value": encode(heartbeat), "lease": lease})
 		}
@@ -44,6 +49,13 @@ func fillRegistry(m *member) string {
 	m.put(capability+"version", `"2.3.0"`)
 	m.put("/chora/agents/billing-2", `{"state": "starting"}`)
 	m.call("/v3/kv/deleterange", object{"key": encode("/chora/agents/geo-1")})
+	lease := m.call("/v3/lease/grant", object{"TTL": "3"})["ID"]
+	for _, name := range []string{"auth.event_stream", "devex.invoice_export", "tax.event_stream"} {
+		m.call("/v3/kv/put", object{"key": encode("/chora/capabilities/chora." + name + "/health"), "lease": lease})
+	}
+	for m.count("/chora/capabilities/chora.auth.event_stream/h") != "" {
+		time.Sleep(100 * time.Millisecond)
+	}
 	return before
 }
 
@@ -51,7 +63,7 @@ func fillRegistry(m *member) string {
 //
 //	SHOTS=/some/folder tests/console/run -tags screenshots -run TestScreenshots
 func TestScreenshots(t *testing.T) {
-	members := cluster(t)
+	members := auditedCluster(t)
 	m := members[0]
 	before := fillRegistry(m)
 	u := visit(t, m, "")
@@ -77,10 +89,11 @@ func TestScreenshots(t *testing.T) {
 		{"keys", key, "dc_title"},
 		{"edit", key + "&edit=1", "Review"},
 		{"no-match", "#/keys?in=/chora/&starts=billing", "No keys"},
-		{"table", "#/table?in=/chora/capabilities/", "20 rows"},
+		{"table", "#/table?in=/chora/capabilities/", "64 rows"},
 		{"history", "#/history?key=" + capability + "metadata", "CSV"},
 		{"search", "#/search?any=invoice", "found"},
-		{"changes", "#/changes?in=/chora/&from=" + before + "&key=" + capability + "metadata", "CSV"},
+		{"changes", "#/changes?in=/chora/", "lease expired"},
+		{"comparison", "#/changes?in=/chora/&from=" + before + "&key=" + capability + "metadata", "CSV"},
 		{"search-values", "#/search?v=within", "found"},
 		{"leases", "#/leases", "Renew"},
 		{"access-off", "#/access", "Authentication is disabled"},
@@ -123,13 +136,13 @@ func TestScreenshots(t *testing.T) {
 		time.Sleep(time.Duration(10+i%100) * time.Millisecond)
 	}
 	u.to("#/cluster")
-	save("cluster", "Old versions")
+	save("cluster", "Old revisions")
 	for _, top = range []string{"doctor", "charts", "load"} {
-		save(top, "Old versions")
+		save(top, "Old revisions")
 	}
 	top = "frame"
 	u.to("#/keys?in=/chora/capabilities/")
-	save("folders", "100 keys")
+	save("folders", "64 rows")
 	u.to("#/keys?in=" + capability)
 	save("list", "5 keys")
 

@@ -68,7 +68,7 @@ func TestTableAtAGlance(t *testing.T) {
 	register("chora.billing.invoice_export", "Invoice export for accounting", "7170")
 	register("chora.devex.documentation_framework", "Documentation framework", "7170")
 	u := visit(t, m, "#/table?in=/chora/capabilities/")
-	u.until(`/^…billing.invoice_export\/ \[.*\] 3h 0m ago 1h 5\dm left Invoice export for accounting It does .* service 12.10.3$/
+	u.until(`/^…billing.invoice_export\/ 3h 0m ago 1h 5\dm left \[.*\] Invoice export for accounting It does .* service 12.10.3$/
 		.test(document.querySelector("#row-0").innerText.replace(/\s+/g, " "))`)
 	u.see("Name chora.…")
 	u.until(`[...document.querySelectorAll(".item .cut")].every((one) => one.getBoundingClientRect().right < innerWidth &&

@@ -23,6 +23,7 @@ static const struct endpoint endpoints[] = {
     {"live", live_run, live_end},
     {"samples", samples_run},
     {"export", transfer_run, transfer_end},
+    {"recent", recent_run, recent_end},
 };
 #define ENDPOINTS (sizeof(endpoints) / sizeof(endpoints[0]))
 

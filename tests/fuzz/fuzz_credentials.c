@@ -30,7 +30,7 @@ static void check_certificate(const struct certificate_record *record)
     CHECK(certificate_parse_role(bytes_of_string(role), &again));
     CHECK(bytes_cmp(again.user, record->user) == 0);
     CHECK(again.number == record->number && again.from_s == record->from_s &&
-          again.until_s == record->until_s &&
+          again.until_s == record->until_s && again.ca_id == record->ca_id &&
           again.is_gateway == record->is_gateway);
     free(role);
 }

@@ -1,7 +1,9 @@
-/* Fuzzes join tokens, join requests, grants, invitations, host.json and settings files. */
+/* Fuzzes join tokens, join requests, grants, invitations, host.json, settings files, and the new
+ * CAs of a rotation. */
 #include "chorad/managed.h"
 
 #include "chorad/base/check.h"
+#include "chorad/managed_rotation.h"
 
 #include <stdlib.h>
 
@@ -72,5 +74,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     managed_grant_close(&grant);
     fuzz_env_file(input);
+    /* The line is decoded before the host's files are read. */
+    CHECK(rotation_accept("/dev/null", input, &msg) < 0);
     return 0;
 }

@@ -5,6 +5,9 @@
 #include "chorad/base/err.h"
 #include "chorad/base/mem.h"
 
+/* The largest file of variables that is read. */
+#define ENV_FILE_BYTES_MAX ((size_t)1 << 20)
+
 /* Values by name, in the order in which they were first set. Zeroed memory is empty. */
 struct env_list {
     struct env_entry {

@@ -15,8 +15,17 @@ char *quote_text(const char *text);
  * characters, and none that are invisible or change the writing direction. */
 bool quote_is_printable(struct bytes bytes);
 
+/* Returns the length of the first character, or 0 if it is not printable. `left` is at least 1. */
+size_t quote_printable_length(const uint8_t *at, size_t left);
+
 /* Appends the bytes in double quotes. Each unprintable byte becomes \xNN. */
 void quote_bytes(struct buf *out, struct bytes bytes);
+
+/* Appends the bytes as text from which they can be recovered: each unprintable byte, backslash
+ * and double quote becomes \xNN. */
+void quote_escape(struct buf *out, struct bytes bytes);
+/* Returns that text in the arena. */
+char *quote_escape_text(struct arena *arena, struct bytes bytes);
 
 /* Appends the bytes as one shell word, quoted only if necessary. Unprintable
  * bytes use the $'\xNN' form of bash. */

@@ -133,9 +133,18 @@ static int json_out_difference(struct job *job, struct changes *changes,
     struct buf values[2] = {{0}};
     struct stored before = {.value = &values[0]};
     struct stored after = {.value = &values[1]};
+    struct mvcc_kv last;
     int err = 0;
 
     json_out_bytes(row, "k", "k64", key);
+    /* `from` may be the later revision. */
+    if (mvcc_last_change(job->reader, key,
+                         changes->is.rev > changes->was.rev ? changes->is.rev
+                                                            : changes->was.rev,
+                         &last) == 0) {
+        json_out_int(row, "mod", last.mod_rev);
+        json_out_time(job, row, last.mod_rev);
+    }
     if (was) {
         before.row = json_out_object(row, "was");
         err = read_moment(job, key, changes->was.rev, &before);

@@ -23,6 +23,8 @@ static const struct endpoint endpoints[] = {
     {"search", search_run, search_end},
     {"history", history_run},
     {"changes", changes_run, changes_end},
+    {"recent", recent_run, recent_end},
+    {"audit", audit_records_run, .reply = audit_records_reply},
     {"cluster", cluster_run, cluster_end, .examines = true},
     {"member/defrag", member_defrag_run, .changes = true, .examines = true},
     {"member/lead", member_lead_run, .changes = true},

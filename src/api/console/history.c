@@ -2,8 +2,6 @@
  * first, back to the last compaction. */
 #include "internal.h"
 
-#include "times.h"
-
 #define HISTORY_LIMIT_MAX 100
 #define HISTORY_LIMIT_UNSET 20
 /* A value above VALUE_MAX is omitted. The response ends once its values total
@@ -59,7 +57,6 @@ static bool json_out_change(struct job *job, struct history *history)
     int64_t compacted = view_compacted(job);
     struct mvcc_kv kv;
     struct json_object *row;
-    int64_t time_ms;
 
     if (mvcc_last_change(job->reader, history->key, history->before - 1, &kv) <
         0)
@@ -69,8 +66,7 @@ static bool json_out_change(struct job *job, struct history *history)
     if (kv.version == 0 && kv.mod_rev < compacted)
         return false;
     row = json_out_item(history->items);
-    if (times_of_rev(job->console->times, kv.mod_rev, &time_ms))
-        json_out_int(row, "time", time_ms);
+    json_out_time(job, row, kv.mod_rev);
     if (kv.version == 0) {
         json_out_int(row, "mod", kv.mod_rev);
         json_out_true(row, "deleted", true);

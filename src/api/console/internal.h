@@ -230,7 +230,13 @@ void search_end(struct job *job);
 int history_run(struct job *job);
 int changes_run(struct job *job);
 void changes_end(struct job *job);
+int recent_run(struct job *job);
+void recent_end(struct job *job);
+int audit_records_run(struct job *job);
+void audit_records_reply(struct job *job);
 int times_run(struct job *job);
+/* Adds the approximate time of the revision as "time", if this member knows it. */
+void json_out_time(const struct job *job, struct json_object *row, int64_t rev);
 int samples_run(struct job *job);
 int load_run(struct job *job);
 void load_end(struct job *job);
@@ -285,5 +291,9 @@ void respond_failure(struct http_exchange *x, int err,
 /* Responds with 503, the reason and, during a repair, `repair_percent`. */
 void respond_unavailable(struct http_exchange *x, const char *reason);
 void respond_json(struct http_exchange *x, struct bytes json);
+
+/* ---- refusal.c: any thread ---- */
+
+void audit_job_refusal(struct job *job, struct bytes user, int err);
 
 #endif

@@ -126,6 +126,8 @@ static void on_job_back(struct loop_task *back)
 static void end_job(struct job *job, int err)
 {
     job->err = err;
+    if (err == ERR_PERMISSION_DENIED)
+        audit_job_refusal(job, auth_name(&job->caller.who), err);
     if (err == 0 && job->endpoint->reply == NULL)
         json_out_json(&job->text, job->response);
 }

@@ -144,10 +144,12 @@ static int login_run(struct job *job)
     if (job->err < 0)
         return job->err;
     wait_s = attempts_begin(attempts, job->peer, user, clock_mono_ns());
-    if (wait_s > 0)
+    if (wait_s > 0) {
+        audit_job_refusal(job, user, ERR_TOO_MANY_REQUESTS);
         return err_set(&job->msg, ERR_TOO_MANY_REQUESTS,
                        "chorad: a recent login failed; try again in %u s",
                        wait_s);
+    }
     login = mem_zalloc(sizeof(*login));
     login->attempts = attempts;
     login->address = arena_strdup(&login->arena, job->peer);

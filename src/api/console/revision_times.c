@@ -2,9 +2,24 @@
  * timestamps. */
 #include "internal.h"
 
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 #include "times.h"
 
 #define LIST_MAX 1000
+
+void json_out_time(const struct job *job, struct json_object *row, int64_t rev)
+{
+    struct times *times = job->console->times;
+    int64_t last_rev;
+    int64_t ms;
+
+    /* A revision after the last recorded one is from the current second. */
+    if (times_rev_at(times, INT64_MAX, &last_rev) && rev > last_rev)
+        json_out_int(row, "time", (int64_t)(clock_wall_ns() / NS_PER_MS));
+    else if (times_of_rev(times, rev, &ms))
+        json_out_int(row, "time", ms);
+}
 
 static struct json_object *ask_list(struct job *job, const char *name)
 {

@@ -1,5 +1,5 @@
 /* Declares the services for operators: Cluster, Maintenance, Health, and chorad's
- * own Backup, Space and Members. */
+ * own Backup, Space, Members and Audit. */
 #ifndef CHORAD_SERVICES_ADMIN_H
 #define CHORAD_SERVICES_ADMIN_H
 
@@ -11,6 +11,7 @@ extern const struct rpc_service service_health;
 extern const struct rpc_service service_backup;
 extern const struct rpc_service service_space;
 extern const struct rpc_service service_members;
+extern const struct rpc_service service_audit;
 
 /* The state of these services, shared by all shards. */
 struct admin_service;

@@ -221,7 +221,6 @@ struct loop_job {
     /* Sends the response on the shard, if all steps succeeded. NULL: sends `body`. */
     void (*reply)(struct loop_job *job);
     struct buf body; /* the response */
-    size_t behind;   /* response bytes that are not in `body` */
     void *state;
 
     int err;
@@ -264,7 +263,8 @@ struct call_proposal {
      * or close the response body. */
     void (*done)(struct call_proposal *proposal);
     struct node_request request;
-    uint64_t took_ns; /* set when `done` is called */
+    uint64_t took_ns;          /* set when `done` is called */
+    struct node_caller caller; /* only with an audit log */
     struct backlog_wait backlog;
     struct loop_task back;
     struct fair_item item;
@@ -319,12 +319,22 @@ void call_observe(const struct rpc_call *call, enum service_type type,
 void call_observe_range(const struct rpc_call *call, bool success,
                         uint64_t took_ns);
 
-/* Logs a unary call that exceeded warn_unary_ns. Call it before responding.
- * `request` is NULL if the call made no proposal. */
-void call_log_slow(struct rpc_call *call, uint64_t took_ns,
-                   const struct node_request *request, size_t reply_bytes);
-/* Logs and counts a read that exceeded warn_apply_ns. */
-void call_log_slow_read(struct rpc_call *call, const char *prefix,
-                        uint64_t took_ns, size_t reply_bytes, int err);
+/* ---- audit.c: the audit log ---- */
+
+/* Returns the caller's name as printable text in the call's arena: the authenticated user, or
+ * else the common name of its certificate, or else "". */
+const char *call_user(struct rpc_call *call);
+/* Keeps the name of a caller that has just been identified. Its request may end that login. */
+void call_keep_user(struct rpc_call *call, const struct auth_who *who);
+
+/* Returns the type of the call's request, or NULL if it has none worth describing. */
+const ProtobufCMessageDescriptor *call_request_type(
+    const struct rpc_call *call);
+
+/* Returns a record with the caller and the method. It borrows from the call. */
+Chorad__AuditRecord call_audit_record(struct rpc_call *call);
+/* Records a watch that the caller has no permission for, if there is an audit log. */
+void call_audit_refused_watch(struct rpc_call *call, struct bytes key,
+                              struct bytes end, int err);
 
 #endif

@@ -1,6 +1,7 @@
 /* Registers all services, and opens and closes their state. */
 #include "chorad/services.h"
 
+#include "audit_status.h"
 #include "services/access.h"
 #include "services/access_guard.h"
 #include "services/admin.h"
@@ -9,24 +10,20 @@
 #include "services/kv.h"
 #include "services/lease.h"
 #include "services/lock.h"
+#include "services/report.h"
+#include "services/spans.h"
 #include "services/watch.h"
 
 #include <stdlib.h>
 
 const struct rpc_service *const services_all[] = {
-    &service_kv,
-    &service_watch,
-    &service_lease,
-    &service_cluster,
-    &service_maintenance,
-    &service_auth,
-    &service_health,
-    &service_lock,
-    &service_election,
-    &service_backup,
-    &service_space,
-    &service_members,
-    NULL,
+    &service_kv,          &service_watch,
+    &service_lease,       &service_cluster,
+    &service_maintenance, &service_auth,
+    &service_health,      &service_lock,
+    &service_election,    &service_backup,
+    &service_space,       &service_members,
+    &service_audit,       NULL,
 };
 
 struct services *services_open(const struct services_config *config)
@@ -142,6 +139,19 @@ const char *services_refusal(void *ctx)
     const struct services *services = ctx;
 
     return node_refusal(services->node);
+}
+
+void services_on_status(struct rpc_call *call, enum grpc_code code,
+                        const char *text)
+{
+    const struct services *services = services_of(call);
+
+    if (services->config.tracer != NULL)
+        call_trace(call, code, text);
+    if (call->method->kind == RPC_UNARY)
+        call_report(call, text);
+    if (node_has_audit_log(services->node))
+        call_audit_status(call, code, text);
 }
 
 void services_tick(struct services *services)

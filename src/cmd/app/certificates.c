@@ -43,6 +43,7 @@ struct certificates {
     int64_t auto_made_s;
     struct expiry expiries[EXPIRIES];
     struct metric *restart_fails;
+    struct metric *problem;
     bool are_broken; /* the files cannot be loaded */
     uv_timer_t timer;
     uv_work_t work;
@@ -229,6 +230,52 @@ static void open_expiries(struct certificates *s)
     warn_of_expiries(s);
 }
 
+/* ---- trust ---- */
+
+/* "chorad cluster rotate-ca" and the doctor take the stage of a rotation from these. */
+static void export_ca_id(struct certificates *s, const char *role, uint32_t id)
+{
+    const struct metric_label labels[] = {{"flag", s->kind->ca_flag},
+                                          {"role", role}};
+
+    metric_set(metric_gauge(
+                   "chorad_managed_ca_id",
+                   "First 32 bits of the key identifier of a CA in use, or 0.",
+                   labels, 2),
+               id);
+}
+
+static void export_trust_file(struct certificates *s, enum tls_file file,
+                              const char *flag)
+{
+    const struct metric_label label = {"flag", flag};
+    struct tls_trust trust = tls_trust_of(s->tls, file);
+
+    metric_set(
+        metric_gauge("chorad_tls_trust_entries",
+                     "CAs in a CA file, or revoked certificates in a CRL file.",
+                     &label, 1),
+        trust.entries);
+    metric_set(metric_gauge("chorad_tls_trust_digest",
+                            "Equal on members that trust the same CAs, or "
+                            "revoke the same certificates; 0 for none.",
+                            &label, 1),
+               trust.digest);
+}
+
+static void export_trust(struct certificates *s)
+{
+    const struct tls_ca_ids cas = tls_loaded_cas(s->tls);
+
+    export_trust_file(s, TLS_CA, s->kind->ca_flag);
+    export_trust_file(s, TLS_CRL, s->kind->crl_flag);
+    if (s->config->cluster_dir[0] == '\0')
+        return;
+    export_ca_id(s, "signer", cas.signer);
+    export_ca_id(s, "next", cas.next);
+    export_ca_id(s, "previous", cas.previous);
+}
+
 /* ---- startup ---- */
 
 static char *cipher_suites_text(const struct config_strs *suites)
@@ -292,6 +339,7 @@ int certificates_open(struct certificates *s, struct errmsg *msg)
         return err;
     log_start(s);
     open_expiries(s);
+    export_trust(s);
     s->restart_fails = host_metrics_restart_gauge(s->kind->cert_flag);
     return 0;
 }
@@ -317,11 +365,11 @@ void certificates_close(struct certificates *s)
 
 /* ---- reloading ---- */
 
-static bool can_load_files(const struct certificates *s)
+static bool can_load_files(const struct certificates *s, struct errmsg *msg)
 {
     struct tls *tls;
 
-    if (tls_open(&s->settings, clock_wall_s(), &tls, NULL) < 0)
+    if (tls_open(&s->settings, clock_wall_s(), &tls, msg) < 0)
         return false;
     tls_close(tls);
     return true;
@@ -346,8 +394,11 @@ static void inspect_files(uv_work_t *work)
                   LOG_STR("error", msg.text));
     /* tls_reload reports unusable files only once, so a later success does not
      * show that they have been fixed. */
-    s->are_broken = err < 0 || (s->are_broken && !can_load_files(s));
+    s->are_broken = err < 0 || (s->are_broken && !can_load_files(s, &msg));
+    host_metrics_describe(&s->problem, s->kind->cert_flag,
+                          s->are_broken ? msg.text : NULL);
     metric_set(s->restart_fails, s->are_broken);
+    export_trust(s);
     if (changed)
         log_info(s->kind->reloaded);
     warn_of_expiries(s);

@@ -111,6 +111,30 @@ static void list_due_expiries(void *arg, struct metric_series_list *list)
     list_expiries(arg, true, list);
 }
 
+/* An open connection is checked more often than CERTIFICATE_REPLACED_S, so it stays listed. */
+static void list_cas_in_use(void *arg, struct metric_series_list *list)
+{
+    struct client_certificates *certificates = arg;
+    uint64_t now_s = clock_mono_ns() / NS_PER_S;
+
+    pthread_mutex_lock(&certificates->lock);
+    for (size_t i = 0; i < certificates->in_use.n; i++) {
+        const struct certificate_entry *entry =
+            &certificates->in_use.entries[i];
+        const struct certificate_record *record = &entry->record;
+        bool is_revoked =
+            record->number < auth_revocation(certificates->auth, record->user);
+        uint64_t ca_id;
+
+        if (certificate_entry_ca_in_use(entry, is_revoked, now_s, &ca_id))
+            metric_list_series(
+                list,
+                (struct metric_label){"user", (const char *)record->user.data},
+                (double)ca_id);
+    }
+    pthread_mutex_unlock(&certificates->lock);
+}
+
 struct client_certificates *client_certificates_open(struct auth *auth)
 {
     struct client_certificates *certificates =
@@ -130,6 +154,10 @@ struct client_certificates *client_certificates_open(struct auth *auth)
         METRIC_GAUGE, "chorad_client_certificate_renew_within_seconds",
         "Seconds until a user's certificate expires, if it is due for renewal.",
         list_due_expiries, certificates);
+    metric_list(METRIC_GAUGE, "chorad_client_certificate_ca_id",
+                "ID of the CA of the certificate that a user is connected "
+                "with, or 0 for several CAs.",
+                list_cas_in_use, certificates);
     return certificates;
 }
 

@@ -30,8 +30,7 @@ static struct rpc_server *open_rpc(const struct client_server *server)
         config.open_local = services_open_local;
         config.close_local = services_close_local;
         config.ctx = server->services;
-        if (server->config->enable_distributed_tracing)
-            config.on_status = call_trace;
+        config.on_status = services_on_status;
     }
     if (server->config->listen_client_http_urls.n == 0) {
         /* Without a separate HTTP port, the gRPC port also serves other HTTP/2

@@ -16,6 +16,7 @@ static bool is_own_name(const char *name)
     static const char *const own[] = {".",
                                       "..",
                                       DATA_MEMBER,
+                                      DATA_AUDIT,
                                       DATA_README,
                                       (DATA_README ".tmp"),
                                       DATA_NAME_LOST,
@@ -28,11 +29,13 @@ static bool is_own_name(const char *name)
     return strncmp(name, RESTORE_OLD_PREFIX, strlen(RESTORE_OLD_PREFIX)) == 0;
 }
 
-/* --wal-dir may name an entry of the data directory. */
-static bool is_wal_dir(const struct config *config, const char *name)
+/* --wal-dir and --audit-log may name an entry of the data directory. */
+static bool is_configured_dir(const struct config *config, const char *name)
 {
-    return file_is_same(data_path(config->data_dir, name).text,
-                        config->wal_dir);
+    struct data_path path = data_path(config->data_dir, name);
+
+    return file_is_same(path.text, config->wal_dir) ||
+           file_is_same(path.text, config->audit_log);
 }
 
 static void name_strange_files(const struct config *config)
@@ -45,7 +48,7 @@ static void name_strange_files(const struct config *config)
     for (int i = 0; i < n; i++) {
         const char *name = entries[i]->d_name;
 
-        if (!is_own_name(name) && !is_wal_dir(config, name))
+        if (!is_own_name(name) && !is_configured_dir(config, name))
             log_warn("found invalid file under data directory",
                      LOG_STR("filename", name),
                      LOG_STR("data-dir", config->data_dir));

@@ -27,7 +27,7 @@
  * chorad/data_dir.h) and in its WAL directory. */
 #define DATA_ENTRIES                                                           \
     "@(" DATA_MEMBER "|" DATA_NAME_LOST "|" DATA_FIXTURES "|" DATA_README      \
-    "|" DATA_REJOIN_PENDING ")?(.tmp)"
+    "|" DATA_AUDIT "|" DATA_REJOIN_PENDING ")?(.tmp)"
 #define WAL_ENTRIES "!(.|..|lost+found)"
 
 struct owner {

@@ -61,11 +61,7 @@ static void open_disk_metrics(const char *directory, char *path)
                 (struct metric_source){read_free_inodes, path});
 }
 
-/* Returns whether the package's systemd unit, which sets STATE_DIRECTORY, runs
- * this member with neither flags nor a configuration file. Only then is every
- * setting controlled by an environment variable, because a variable overrides
- * neither of those. */
-static bool is_packaged_service(const struct config *config)
+bool host_is_packaged_service(const struct config *config)
 {
     const char *state = getenv("STATE_DIRECTORY");
     struct buf arguments = {0};
@@ -130,6 +126,23 @@ struct metric *host_metrics_restart_gauge(const char *cause)
         &(struct metric_label){"cause", cause}, 1);
 }
 
+void host_metrics_describe(struct metric **current, const char *kind,
+                           const char *text)
+{
+    const struct metric_label labels[] = {{"kind", kind}, {"text", text}};
+    struct metric *next = NULL;
+
+    if (text != NULL) {
+        next = metric_gauge("chorad_problem_info",
+                            "1 while the host has the problem in the labels.",
+                            labels, 2);
+        metric_set(next, 1);
+    }
+    if (*current != NULL && *current != next)
+        metric_set(*current, 0);
+    *current = next;
+}
+
 void host_metrics_open(const struct config *config)
 {
     const struct metric_label version = {"version", CHORAD_VERSION};
@@ -158,7 +171,7 @@ void host_metrics_open(const struct config *config)
     set_host_gauge("chorad_packaged_service",
                    "1 if the package's systemd unit runs this member, and all "
                    "its settings are variables.",
-                   is_packaged_service(config));
+                   host_is_packaged_service(config));
     metric_read(METRIC_GAUGE, "chorad_service_disabled",
                 "1 if this member runs as chorad.service, and that unit is not "
                 "enabled; 2 if it is masked.",

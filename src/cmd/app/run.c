@@ -13,6 +13,7 @@
 #include "chorad/trace.h"
 #include "client_tls.h"
 #include "dirs.h"
+#include "host_checks.h"
 #include "host_metrics.h"
 #include "listen.h"
 #include "peer_tls.h"
@@ -236,6 +237,8 @@ static int open_member(struct app *app, struct errmsg *msg)
     config_gates_metrics(&app->config->gates);
     host_metrics_open(c);
     setting_metrics_open(c);
+    settings_check_start(c);
+    backup_dir_check_start(c);
     return open_ports(app, msg);
 }
 

@@ -1,17 +1,14 @@
 /* Exports selected settings as labels of chorad_setting_info, each in the
  * syntax of its flag. /metrics needs no login, so no exported value may hold a
- * secret. Durations and backup URLs are normalized, so that the values of
- * different members can be compared. */
+ * secret. */
 #include "setting_metrics.h"
 
 #include "chorad/base/metrics.h"
 #include "chorad/base/quote.h"
-#include "chorad/base/units.h"
 #include "chorad/objstore.h"
 #include "cmd/host.h"
 
 #include <fnmatch.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -51,44 +48,6 @@ static void export_bool(const char *flag, bool value)
     export_text(flag, value ? "true" : "false");
 }
 
-static void export_number(const char *flag, uint64_t value)
-{
-    export_and_free(flag, mem_printf("%" PRIu64, value));
-}
-
-static char *seconds_text(int64_t ns)
-{
-    return mem_printf("%.12gs", (double)ns / NS_PER_S);
-}
-
-static void export_location(const char *flag, const char *url)
-{
-    int len = (int)strlen(url);
-
-    while (len > 0 && url[len - 1] == '/')
-        len--;
-    export_and_free(flag, mem_printf("%.*s", len, url));
-}
-
-static void export_backup(const struct config_backup *backup)
-{
-    bool uses_s3 = strncmp(backup->url, "s3:", 3) == 0;
-    struct buf keys = {0};
-
-    for (size_t i = 0; i < backup->encrypt_to.n; i++)
-        buf_printf(&keys, "%s%s", i > 0 ? "," : "",
-                   backup->encrypt_to.items[i]);
-    buf_append(&keys, "", 1);
-    export_location("backup-url", backup->url);
-    if (backup->url[0] != '\0') {
-        export_location("backup-s3-endpoint",
-                        uses_s3 ? backup->s3_endpoint : "");
-        export_text("backup-encrypt-to", (char *)keys.data);
-        export_and_free("backup-retention", seconds_text(backup->retention_ns));
-    }
-    buf_close(&keys);
-}
-
 /* Exports the S3 endpoint that the backup actually uses, for "chorad doctor" to
  * compare. The members' flags can differ for the same endpoint: a joining host
  * gets it as a flag, even if the inviting member has it from a variable or an
@@ -102,21 +61,9 @@ static void export_s3_endpoint_in_use(const struct config_backup *backup)
     if (host_backup_open(backup, &store, &msg) == 0)
         endpoint = objstore_s3_endpoint(store);
     if (endpoint[0] != '\0' && quote_is_printable(bytes_of_string(endpoint)))
-        export_location("backup-s3-endpoint-in-use", endpoint);
+        export_and_free("backup-s3-endpoint-in-use",
+                        host_location_text(endpoint));
     objstore_close(store);
-}
-
-static void export_compaction(const struct config *c)
-{
-    bool by_revision = c->compaction_mode == CONFIG_COMPACT_REVISION;
-
-    export_text("auto-compaction-mode", by_revision ? "revision" : "periodic");
-    if (c->compaction_mode == CONFIG_COMPACT_PERIODIC)
-        export_and_free("auto-compaction-retention",
-                        seconds_text(c->compaction_retention));
-    else
-        export_number("auto-compaction-retention",
-                      by_revision ? (uint64_t)c->compaction_retention : 0);
 }
 
 static void export_addresses(const struct config *c)
@@ -135,21 +82,29 @@ static void export_addresses(const struct config *c)
     export_text("cluster-dir", c->cluster_dir);
 }
 
+static char *absolute_path(const char *path)
+{
+    char *resolved = path[0] != '/' ? realpath(path, NULL) : NULL;
+
+    return resolved != NULL ? resolved : mem_strdup(path);
+}
+
 void setting_metrics_open(const struct config *c)
 {
     const char *name;
     const char *form;
 
-    /* The compaction and backup settings are normalized below. */
+    /* Without a backup, its other settings have no effect. */
     for (size_t i = 0; (name = config_flag_name(i, &form)) != NULL; i++)
         if (config_flag_scope(name) == CONFIG_SCOPE_SHARED &&
-            fnmatch("@(auto-compaction|backup)-*", name, FNM_EXTMATCH) != 0)
-            export_and_free(name, config_flag_text(c, name));
+            (c->backup.url[0] != '\0' ||
+             fnmatch("backup-!(url)", name, FNM_EXTMATCH) != 0))
+            export_and_free(name, host_setting_text(c, name));
     export_bool("unsafe-no-fsync", c->unsafe_no_fsync);
     export_bool("force-new-cluster", c->force_new_cluster);
+    export_and_free("data-dir", absolute_path(c->data_dir));
+    export_and_free("wal-dir", absolute_path(c->wal_dir));
     export_text("cert-file", c->client_tls.cert_file);
-    export_compaction(c);
-    export_backup(&c->backup);
     if (c->cluster_dir[0] != '\0' && strncmp(c->backup.url, "s3:", 3) == 0)
         export_s3_endpoint_in_use(&c->backup);
     export_addresses(c);

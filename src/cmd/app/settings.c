@@ -30,6 +30,11 @@ static uint64_t ms_or_zero(int64_t ns)
     return ns > 0 ? ms_of(ns) : 0;
 }
 
+static uint64_t ns_or_zero(int64_t ns)
+{
+    return ns > 0 ? (uint64_t)ns : 0;
+}
+
 static uint32_t clamp_u32(uint64_t n)
 {
     return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
@@ -95,9 +100,7 @@ struct node_config settings_for_node(const struct config *c)
         .compact_batch = clamp_u32((uint64_t)c->compaction_batch_limit),
         .compact_pause_ns = (uint64_t)c->compaction_sleep_interval_ns,
         .ends_process = true,
-        .checkpoint_ns = c->index_checkpoint_interval_ns > 0
-                             ? (uint64_t)c->index_checkpoint_interval_ns
-                             : 0,
+        .checkpoint_ns = ns_or_zero(c->index_checkpoint_interval_ns),
         .compact_mode = c->compaction_mode == CONFIG_COMPACT_REVISION
                             ? NODE_COMPACT_REVISION
                             : NODE_COMPACT_PERIODIC,
@@ -109,10 +112,11 @@ struct node_config settings_for_node(const struct config *c)
                                 ? (uint64_t)c->compact_hash_check_time_ns
                                 : 0,
         .repair_limit = c->auto_repair ? c->auto_repair_limit : 0,
-        .scrub_interval_ns =
-            c->scrub_interval_ns > 0 ? (uint64_t)c->scrub_interval_ns : 0,
+        .scrub_interval_ns = ns_or_zero(c->scrub_interval_ns),
         .backup = settings_for_backup(&c->backup),
         .initial_check = config_gate(c, CONFIG_GATE_InitialCorruptCheck),
+        .audit_dir = null_if_empty(c->audit_log),
+        .audit_bytes = c->audit_log_bytes,
         .warn_apply_ns = (uint64_t)c->warning_apply_duration_ns,
         .lease_checkpoint = config_gate(c, CONFIG_GATE_LeaseCheckpoint),
         .lease_checkpoint_persist =

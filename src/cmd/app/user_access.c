@@ -5,6 +5,7 @@
 
 #include "chorad/base/file.h"
 #include "chorad/base/mem.h"
+#include "chorad/data_dir.h"
 
 #include <dirent.h>
 #include <fnmatch.h>
@@ -149,6 +150,24 @@ static void need_inputs(struct access_check *check, const struct config *c)
     need_token_keys(check, c->auth_token);
 }
 
+/* DATA_AUDIT needs no check, because it changes its owner with the data. */
+static void need_audit_log(struct access_check *check, const char *dir)
+{
+    struct data_path usual = data_path(check->data_dir, DATA_AUDIT);
+    DIR *entries;
+
+    if (strcmp(dir, usual.text) == 0 || file_is_same(dir, usual.text))
+        return;
+    need_directory(check, dir);
+    entries = opendir(dir);
+    if (entries == NULL)
+        return;
+    for (const struct dirent *entry; (entry = readdir(entries)) != NULL;)
+        if (fnmatch("*.log", entry->d_name, 0) == 0)
+            need_file(check, data_path(dir, entry->d_name).text, R_OK | W_OK);
+    (void)closedir(entries);
+}
+
 static void need_outputs(struct access_check *check, const struct config *c)
 {
     const char *backup = strcasestr(c->backup.url, "file:///");
@@ -157,6 +176,7 @@ static void need_outputs(struct access_check *check, const struct config *c)
     if (c->wal_dir[0] != '\0')
         need_parent(check, c->wal_dir, R_OK | X_OK);
     need_directory(check, c->cluster_dir);
+    need_audit_log(check, c->audit_log);
     if (backup != NULL)
         need_backup_location(check, backup + strlen("file://"));
     for (size_t i = 0; i < c->log_outputs.n; i++) {

@@ -60,7 +60,7 @@ static int open_issuer(struct issuer *is, struct app_session *s)
             s->shown);
     if (err < 0 || !is->has_ca)
         return err;
-    err = pki_read(ca_dir, "ca", &is->ca, &s->msg);
+    err = certs_read_client_ca(ca_dir, &is->ca, &s->msg);
     if (err < 0)
         return err_wrap(&s->msg, err, "cannot read the CA; run this as root");
     return pki_check_client_name(s->name, &s->msg);

@@ -57,8 +57,7 @@ static void print_history(const struct backup_history *h, bool is_default)
                                      : "");
     free(size);
     if (h->settings.parent != 0 && h->settings.parent_index == INT64_MAX)
-        (void)printf("  parent %016" PRIx64 " at its end\n",
-                     h->settings.parent);
+        (void)printf("  replaces history %016" PRIx64 "\n", h->settings.parent);
     else if (h->settings.parent != 0)
         (void)printf("  parent %016" PRIx64 " at index %" PRIu64 "\n",
                      h->settings.parent, h->settings.parent_index);

@@ -6,8 +6,10 @@
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define HISTORIES_REPORTED 5
 
@@ -29,8 +31,29 @@ static int open_location_store(void *arg, struct objstore **out,
         .instance_role = o->s3_instance_role,
         .unconditional_writes = o->s3_unconditional_writes,
     };
+    int err = objstore_open(out, o->url, &s3, msg);
 
-    return objstore_open(out, o->url, &s3, msg);
+    if (err == 0)
+        objstore_act_as_owner(*out);
+    return err;
+}
+
+static int list_location(struct backup_location *location, struct errmsg *msg)
+{
+    int err = backup_list(location->store, "", &location->catalog, msg);
+
+    if (err == 0 || msg == NULL ||
+        strstr(msg->text, strerror(EACCES)) == NULL ||
+        strncmp(objstore_url(location->store), "file:", 5) != 0)
+        return err;
+    return err_wrap(msg, err, "%s",
+                    geteuid() != 0
+                        ? "the backup is private to the member's user; run "
+                          "this command as root or as that user"
+                        : "neither root, which a share may squash, nor the "
+                          "directory's owner "
+                          "can read the backup; on the file server, give all "
+                          "of it to the member's user ID");
 }
 
 int location_open(struct backup_location *location,
@@ -48,7 +71,7 @@ int location_open(struct backup_location *location,
     if (err == 0)
         err = open_location_store(location, &location->store, msg);
     if (err == 0)
-        err = backup_list(location->store, "", &location->catalog, msg);
+        err = list_location(location, msg);
     if (err == 0 && location->catalog.history_count == 0)
         return err_set(msg, ERR_NOTFOUND,
                        "there are no backups in %s; use the same URL as the "

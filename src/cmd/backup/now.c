@@ -37,9 +37,10 @@ static int call_backup_service(struct client *client, struct client_call call,
     err = client_call(client, &call, &response, msg);
     if (err == ERR_UNSUPPORTED)
         return err_set(msg, err,
-                       "the endpoint or the leader runs etcd or an older "
-                       "chorad, which cannot take a backup on request. Upgrade "
-                       "it, or use \"etcdctl snapshot save\"");
+                       "the endpoint is a gRPC proxy, or it or the leader runs "
+                       "etcd or an older chorad, which cannot take a backup on "
+                       "request. Pass a current member in --endpoints, upgrade "
+                       "the leader, or use \"etcdctl snapshot save\"");
     if (err < 0)
         return err;
     *out = (const Chorad__BackupResponse *)response;

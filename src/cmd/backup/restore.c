@@ -265,10 +265,10 @@ static void print_restore_text(const struct backup_restore *r,
         (void)puts("This is the end of the backup: later writes, if any, were "
                    "not uploaded.");
     else if (r->target.kind == BACKUP_TO_TIME)
-        (void)printf(
-            "It has no write after %s, and may lack those of the %" PRIu64
-            " ms before, if there were any.\n",
-            backup_time_text(r->target.value).text, restore_tolerance_ms(r));
+        (void)printf("No write after %s is restored. Writes of the %" PRIu64
+                     " ms before that time may be missing too.\n",
+                     backup_time_text(r->target.value).text,
+                     restore_tolerance_ms(r));
     if (r->request->hook != NULL)
         return;
     if (r->bump > 0)

@@ -83,10 +83,24 @@ const char *certs_ca_dir(const struct options *options)
                                                      : MANAGED_DEFAULT_DIR;
 }
 
+int certs_read_client_ca(const char *dir, struct tls_pair *ca,
+                         struct errmsg *msg)
+{
+    bool is_early;
+    int err = pki_read_client_ca(dir, ca, &is_early, msg);
+
+    if (is_early)
+        (void)fputs("The CAs are being replaced, so the new CA signs. Its "
+                    "certificates work on the hosts that have it; see \"chorad "
+                    "cluster rotate-ca\".\n",
+                    stderr);
+    return err;
+}
+
 int certs_read_ca(const struct options *options, struct tls_pair *ca,
                   struct errmsg *msg)
 {
-    int err = pki_read(certs_ca_dir(options), "ca", ca, msg);
+    int err = certs_read_client_ca(certs_ca_dir(options), ca, msg);
 
     if (err < 0)
         return err_wrap(msg, err,

@@ -112,7 +112,15 @@ static void check_store_fits(struct check *c)
 void check_wal(struct check *c)
 {
     uint64_t before = c->n;
+    bool exists;
 
+    if (wal_exists(c->place.wal_dir, &exists, NULL) == 0 && !exists) {
+        check_found(c,
+                    "%s has no WAL. If the member has a separate WAL "
+                    "directory, first check again with --wal-dir",
+                    c->place.wal_dir);
+        return;
+    }
     check_whole_log(c);
     /* The comparison needs an undamaged WAL and an open store. */
     if (c->n == before && c->place.store != NULL)

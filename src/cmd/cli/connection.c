@@ -1,6 +1,7 @@
 /* Validates etcdctl's connection flags, and finds their defaults on a managed host. */
 #include "cmd/connection.h"
 
+#include "chorad/base/defaults.h"
 #include "chorad/base/file.h"
 #include "chorad/base/trim.h"
 #include "chorad/base/units.h"
@@ -171,6 +172,14 @@ bool tool_is_from_flag(const char *value, const char *variable)
            value != getenv(variable);
 }
 
+static bool may_use_host(const struct tool_connection *connection,
+                         const struct options *options)
+{
+    return options->endpoints == tool_default_endpoints &&
+           !client_config_has_tls(&connection->config) &&
+           file_exists(MANAGED_DEFAULT_DIR);
+}
+
 int tool_connection_find(struct tool_connection *connection,
                          const struct options *options)
 {
@@ -179,9 +188,7 @@ int tool_connection_find(struct tool_connection *connection,
     if (tool_connection_init(connection, options, &msg) < 0)
         return tool_misuse(msg.text);
     if (options->cluster.dir == NULL) {
-        if (options->endpoints == tool_default_endpoints &&
-            !client_config_has_tls(&connection->config) &&
-            file_exists(MANAGED_DEFAULT_DIR))
+        if (may_use_host(connection, options))
             try_admin_files(connection);
         return EXIT_OK;
     }
@@ -194,6 +201,48 @@ int tool_connection_find(struct tool_connection *connection,
     return use_member_in(connection, options->cluster.dir, &msg) < 0
                ? tool_fail(&msg)
                : EXIT_OK;
+}
+
+static bool settings_name_cluster_dir(void)
+{
+    struct env_list variables = {0};
+    bool names = env_file_read(DEFAULT_SETTINGS_FILE, &variables, NULL) == 0 &&
+                 env_list_get(&variables, "ETCD_CLUSTER_DIR") != NULL;
+
+    env_list_close(&variables);
+    return names;
+}
+
+#define DEFAULT_ENDPOINT_PORT 2379
+
+static bool default_port_is_open(void)
+{
+    int fd;
+
+    if (managed_dial("127.0.0.1", DEFAULT_ENDPOINT_PORT, &fd, NULL) < 0)
+        return false;
+    (void)close(fd);
+    return true;
+}
+
+/* A cluster directory that the settings do not name may be a leftover beside another server. */
+int tool_connection_find_host(struct tool_connection *connection,
+                              const struct options *options)
+{
+    int code = tool_connection_find(connection, options);
+    struct managed_host host;
+    char *url;
+
+    if (code != EXIT_OK || !may_use_host(connection, options) ||
+        (!settings_name_cluster_dir() && default_port_is_open()) ||
+        access(MANAGED_DEFAULT_DIR "/admin.key", R_OK) != 0)
+        return code;
+    url = managed_host_read(MANAGED_DEFAULT_DIR, &host, NULL) == 0
+              ? managed_url(host.address, host.port)
+              : mem_printf("https://%s", tool_default_endpoints);
+    use_admin_files(connection, MANAGED_DEFAULT_DIR, &connection->config);
+    (void)split_endpoints(connection, keep_setting(connection, url), NULL);
+    return EXIT_OK;
 }
 
 void tool_connection_advise(const struct tool_connection *connection, int code)

@@ -113,7 +113,7 @@ const struct flag_info tool_flags[] = {
      "Client port. The next three ports serve peers, metrics and joins."},
     {F_INIT | F_JOIN, "timeout", 0, FLAG_IS_TEXT, AT(cluster.timeout),
      "DURATION", "10m", "How long to wait for the cluster and the service."},
-    {F_INIT | F_JOIN, "skip-backup-check", 0, FLAG_IS_BOOL,
+    {F_INIT | F_JOIN | F_SET, "skip-backup-check", 0, FLAG_IS_BOOL,
      AT(cluster.skip_backup_check), NULL, NULL,
      "Keep the backup settings, but do not create or check the location."},
     {F_INIT, "cert-lifetime", 0, FLAG_IS_TEXT, AT(cluster.cert_lifetime),
@@ -126,6 +126,12 @@ const struct flag_info tool_flags[] = {
      "How long the token is valid."},
     {F_JOIN, "token-file", 0, FLAG_IS_TEXT, AT(cluster.token_file), "FILE",
      NULL, "File that holds the token."},
+    {F_SET, "timeout", 0, FLAG_IS_TEXT, AT(cluster.restart_timeout), "DURATION",
+     "2m", "How long the member may take to restart and become healthy."},
+    {F_SET, "force", 0, FLAG_IS_BOOL, AT(cluster.force), NULL, NULL,
+     "Restart the member even if the other voters have no quorum."},
+    {F_ROTATE, "force", 0, FLAG_IS_BOOL, AT(cluster.force), NULL, NULL,
+     "Take the step even if it locks out a member or an application."},
     {F_FROM, "from", 0, FLAG_IS_TEXT, AT(cluster.from), "SOURCE", NULL,
      "Restore this snapshot file, or the continuous backup at file:///dir or\n"
      "s3://bucket/prefix. The source is only read."},
@@ -146,18 +152,21 @@ const struct flag_info tool_flags[] = {
      "Apply the plan. Without this flag, the command is a dry run."},
     {F_RECOVER_APPLY, "bump-revision", 0, FLAG_IS_TEXT,
      AT(backup.bump_revision), "N", NULL,
-     "Increase the revision by at least N. 0 keeps it, and the keys' history.\n"
+     "Increase the revision by at least N. 0 keeps it, and the old revisions.\n"
      "By default, it rises by at least 10^9 if writes may be lost."},
     {F_UNDO, "prefix", 0, FLAG_IS_TEXT, AT(prefix), "PREFIX", NULL,
      "Prefix of the keys. An empty prefix selects all keys."},
     {F_TARGET, "to-revision", 0, FLAG_IS_POSITIVE, AT(to_revision), "N", NULL,
      "Return to the state at this revision."},
     {F_TARGET, "to-time", 0, FLAG_IS_TEXT, AT(to_time), "TIME", NULL,
-     "Return to the state at this time: \"2026-01-31 12:00\" in local time,\n"
+     "Return to the state at this time: 2026-01-31T12:00 in local time,\n"
      "2026-01-31T12:00:00Z, or an age such as 15m, 7d or \"2 hours ago\"."},
     {F_UNDO, "until-revision", 0, FLAG_IS_NUMBER, AT(until_revision), "N", NULL,
      "The last revision of the mistake. Reverts all puts and deletes up to\n"
      "this revision, and keeps the keys that were written later."},
+    {F_UNDO, "only-deletes", 0, FLAG_IS_BOOL, AT(only_deletes), NULL, NULL,
+     "With --until-revision: restore the keys that the mistake deleted, and\n"
+     "keep its puts."},
     {F_UNDO, "overwrite", 0, FLAG_IS_BOOL, AT(overwrite), NULL, NULL,
      "Revert all puts and deletes up to the current revision."},
     {F_UNDO, "yes", 0, FLAG_IS_BOOL, AT(yes), NULL, NULL,
@@ -166,7 +175,7 @@ const struct flag_info tool_flags[] = {
      "N", NULL, "Return to the state after this Raft entry."},
     {F_BACKUP_RESTORE, "bump-revision", 0, FLAG_IS_TEXT,
      AT(backup.bump_revision), "N", NULL,
-     "Increase the restored revision by N. 0 keeps it, and the keys' history.\n"
+     "Increase the restored revision by N. 0 keeps it, and the old revisions.\n"
      "By default, it rises at least 10^9 above every revision in the "
      "location."},
     {F_BACKUP_RESTORE | F_RECOVER_APPLY, "mark-compacted", 0, FLAG_IS_BOOL,
@@ -207,10 +216,10 @@ const struct flag_info tool_flags[] = {
      "An age private key that decrypts the backup. It can be a pipe, or - for\n"
      "standard input. Repeat the flag for several keys."},
     {F_HISTORY, "history", 0, FLAG_IS_TEXT, AT(backup.history), "ID", NULL,
-     "A history from \"chorad backup list\". It is required if the location "
+     "A timeline from \"chorad backup list\". It is required if the location "
      "has\n"
      "several and none has replaced all the others. \"chorad undo\" uses the\n"
-     "cluster's own history; from any other, it only restores missing keys."},
+     "cluster's own timeline; from any other, it only restores missing keys."},
     {F_VERIFY, "newest", 0, FLAG_IS_BOOL, AT(backup.newest), NULL, NULL,
      "Verify only the newest base and the log after it."},
     {F_PRUNE, "backup-retention", 0, FLAG_IS_TEXT, AT(backup.retention),
@@ -225,13 +234,23 @@ const struct flag_info tool_flags[] = {
      "surplus member is running."},
     {F_START, "start-empty-after", 0, FLAG_IS_TEXT, AT(start_empty_after), "ID",
      NULL,
-     "Allow a new, empty cluster while this is the backup's newest history."},
+     "Allow a new, empty cluster while this is the backup's newest timeline."},
     {F_DRY_RUN, "dry-run", 0, FLAG_IS_BOOL, AT(backup.dry_run), NULL, NULL,
      "Change nothing in the backup location."},
     {F_TIMEOUT, "timeout", 0, FLAG_IS_TEXT, AT(timeout), "DURATION", "1h",
      "How long to wait for the result."},
     {F_DOCTOR, "metrics-urls", 0, FLAG_IS_TEXT, AT(metrics_urls), "URL,...",
      NULL, "Where the members serve /metrics, if their client URLs do not."},
+    {F_CHANGES, "prefix", 0, FLAG_IS_TEXT, AT(prefix), "PREFIX", NULL,
+     "Show the keys with this prefix. An empty prefix selects all keys."},
+    {F_CHANGES, "by", 0, FLAG_IS_TEXT, AT(by), "NAME", NULL,
+     "Show the requests of this user. So does --user without a password."},
+    {F_CHANGES, "since", 0, FLAG_IS_TEXT, AT(since), "TIME", NULL,
+     "Show the changes since a time, as 2026-01-31T12:00, or an age, as 15m."},
+    {F_CHANGES, "until-revision", 0, FLAG_IS_POSITIVE, AT(until_revision), "N",
+     NULL, "Show the changes up to this revision."},
+    {F_CHANGES, "limit", 0, FLAG_IS_POSITIVE, AT(last), "N", "100",
+     "Show the newest N puts, N deletes, and so on. At most 1000."},
     {F_SPACE, "top", 0, FLAG_IS_POSITIVE, AT(top), "N", "100",
      "Number of folders to list, at most 1000. One more row has all others."},
     {F_SPACE, "separator", 0, FLAG_IS_TEXT, AT(separator), "TEXT", "/",
@@ -269,7 +288,7 @@ const struct flag_info tool_flags[] = {
 };
 const size_t tool_flag_count = sizeof(tool_flags) / sizeof(tool_flags[0]);
 
-#define FLAGS_MAX 96
+#define FLAGS_MAX 128
 
 static void *option_field(const struct flag_info *info, struct options *options)
 {
@@ -478,7 +497,7 @@ static bool take_defaults(const struct command *command,
 
 bool flags_include_server(const struct command *command)
 {
-    return (command->flags & (F_INIT | F_JOIN)) != 0;
+    return (command->flags & (F_INIT | F_JOIN | F_SET)) != 0;
 }
 
 /* Takes the long flag that getopt has just found unknown, if the server has it.

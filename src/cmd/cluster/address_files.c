@@ -94,9 +94,8 @@ static void append_edited(struct buf *out, const char *line,
     env_list_close(&variables);
 }
 
-/* Keeps the file's mode and owner, and a symbolic link to it. */
-static int replace_content(const char *path, const struct buf *text,
-                           struct errmsg *msg)
+int settings_replace_file(const char *path, const struct buf *text,
+                          struct errmsg *msg)
 {
     char *real = realpath(path, NULL);
     struct stat status;
@@ -196,9 +195,9 @@ int address_replace(const struct site *site, const struct managed_host *from,
     if (err == 0 && file_exists(site->etcdctl_env))
         err = read_edited(site->etcdctl_env, &change, &etcdctl, msg);
     if (err == 0 && etcdctl.len > 0)
-        err = replace_content(site->etcdctl_env, &etcdctl, msg);
+        err = settings_replace_file(site->etcdctl_env, &etcdctl, msg);
     if (err == 0)
-        err = replace_content(site->settings, &settings, msg);
+        err = settings_replace_file(site->settings, &settings, msg);
     buf_close(&settings);
     buf_close(&etcdctl);
     return err;

@@ -10,8 +10,10 @@
 #include "cmd/host.h"
 
 #include <inttypes.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -19,6 +21,8 @@
  * have uploaded anything yet. */
 #define FIRST_UPLOAD_NS (8 * NS_PER_S)
 #define LIST_PAUSE_NS (500 * NS_PER_MS)
+/* The user "nobody", to which NFS maps root by default. */
+#define ANONYMOUS_UID 65534
 
 /* A history's folder is named with 16 hexadecimal digits. */
 static bool note_history(void *found, const struct objstore_entry *entry)
@@ -67,20 +71,44 @@ static int write_test_object(struct objstore *store, const char *folder,
     return err;
 }
 
+/* Returns whether only the file server can give the directory to the member. */
+static bool needs_file_server(const char *path, uid_t owner)
+{
+    struct statfs fs;
+
+    return (owner == 0 || owner == ANONYMOUS_UID) && statfs(path, &fs) == 0 &&
+           (fs.f_type == NFS_SUPER_MAGIC || fs.f_type == FUSE_SUPER_MAGIC);
+}
+
 static int explain_owner(int err, const char *dir, struct errmsg *msg)
 {
     char *existing = dir != NULL ? file_nearest_existing(dir) : NULL;
     struct stat status;
 
-    if (existing != NULL && stat(existing, &status) == 0 &&
-        status.st_uid != getuid())
+    if (existing == NULL || stat(existing, &status) != 0 ||
+        status.st_uid == getuid()) {
+        free(existing);
+        return err;
+    }
+    if (needs_file_server(existing, status.st_uid))
         (void)err_wrap(msg, err,
-                       "%s belongs to user ID %d, but the member has ID %d; %s",
-                       existing, (int)status.st_uid, (int)getuid(),
-                       status.st_uid == 0
-                           ? "name a new directory in it, or give the backup "
-                             "directory to the member with \"install -d -o\""
-                           : "all hosts need the same ID to share a directory");
+                       "%s belongs to user ID %d, and root cannot change that "
+                       "on a share that squashes root. On the "
+                       "file server, run \"install -d -o %d -m 700\" for the "
+                       "backup directory",
+                       existing, (int)status.st_uid, (int)getuid());
+    else if (status.st_uid == 0)
+        (void)err_wrap(
+            msg, err,
+            "%s belongs to user ID 0, but the member has ID %d; "
+            "check that the share is mounted, and run \"install -d -o %d -m "
+            "700\" for the backup directory, which must be inside the share",
+            existing, (int)getuid(), (int)getuid());
+    else
+        (void)err_wrap(msg, err,
+                       "%s belongs to user ID %d, but the member has ID %d; "
+                       "all hosts need the same ID to share a directory",
+                       existing, (int)status.st_uid, (int)getuid());
     free(existing);
     return err;
 }
@@ -178,6 +206,9 @@ int backup_check(const struct config *config, const struct new_host *new,
     } else if (err == 0 && !dry_run) {
         (void)fprintf(stderr, "Checking the backup location %s.\n",
                       objstore_url(store));
+        /* The test object would create the directory on the local disk. */
+        if (new->is_change)
+            objstore_require_directory(store);
         err = inviter != NULL
                   ? check_shared_location(store, config, inviter, msg)
                   : check_new_location(store, paths_backup_dir(config),

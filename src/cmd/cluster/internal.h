@@ -61,13 +61,14 @@ struct new_host {
     char names[HOST_NAMES_MAX][MANAGED_ADDRESS_SIZE]; /* for its certificates */
     size_t name_count;
     bool has_address; /* --host was given */
+    bool is_change;   /* the member exists, and only its settings are new */
     uint64_t deadline_ns;
     /* Only init and join set the following, and call new_host_close. */
     struct env_list given;     /* the server's flags on the command line */
     struct env_list settings;  /* those, and the copied or default ones */
     struct env_list variables; /* already in the settings file, such as AWS_* */
     bool skips_backup_check;
-    bool is_restored;   /* init has --from */
+    bool is_restored;   /* the backup location may hold earlier backups */
     struct buf drop_in; /* what the systemd unit needs for the settings */
 };
 
@@ -116,6 +117,12 @@ int ports_check_members(const Etcdserverpb__MemberListResponse *list,
 
 /* Returns why init and join do not accept the flag, or NULL. */
 const char *server_flag_refusal(const char *name);
+/* Adds one flag, unless it is refused. A size loses its unit. */
+int server_flag_add(const struct server_flag *flag, struct env_list *out,
+                    struct errmsg *msg);
+/* Fails if the flags choose compaction by revision, but no number of revisions. */
+int server_flags_check_compaction(const struct env_list *given,
+                                  struct errmsg *msg);
 int server_flags_read(const struct options *options, struct env_list *out,
                       struct errmsg *msg);
 void server_flags_add_defaults(struct env_list *settings);
@@ -137,6 +144,11 @@ void copy_settings(const struct managed_settings *inviter, const char *address,
 int preflight_check(const struct site *site, struct new_host *new,
                     const struct managed_settings *inviter, bool dry_run,
                     struct errmsg *msg);
+
+/* The same for the changed settings of an existing member, which are in `config` and in
+ * new->settings. It checks the backup location only if new->given has a backup flag. */
+int preflight_check_change(const struct site *site, const struct new_host *new,
+                           const struct config *config, struct errmsg *msg);
 
 /* ---- backup_check.c ---- */
 
@@ -187,6 +199,10 @@ int join_enter_cluster(struct join *join, struct errmsg *msg);
 int address_replace(const struct site *site, const struct managed_host *from,
                     const struct managed_host *to, struct url_list *peer_urls,
                     struct errmsg *msg);
+
+/* Keeps the file's mode and owner, and a symbolic link to it. */
+int settings_replace_file(const char *path, const struct buf *text,
+                          struct errmsg *msg);
 
 /* ---- retry.c ---- */
 

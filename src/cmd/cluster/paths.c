@@ -11,6 +11,7 @@
 #include <libgen.h>
 #include <pwd.h>
 #include <stdlib.h>
+#include <sys/fsuid.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -28,6 +29,8 @@ void paths_list(const struct config *config, struct env_list *dirs)
         env_list_set(dirs, config->data_dir, "--data-dir");
     if (config->wal_dir[0] != '\0')
         env_list_set(dirs, config->wal_dir, "--wal-dir");
+    if (config->audit_log[0] != '\0')
+        env_list_set(dirs, config->audit_log, "--audit-log");
     for (size_t i = 0; i < config->log_outputs.n; i++) {
         char *file = mem_strdup(config->log_outputs.items[i]);
 
@@ -91,6 +94,30 @@ static bool is_unused_by_root(int fd)
     return is_unused;
 }
 
+/* A share that squashes root gives root's new directory to the anonymous user, and refuses
+ * to change that. Such a directory is removed, so that the service's user can create it. */
+static bool make_as_root(int parent, const char *name)
+{
+    struct stat status;
+
+    if (mkdirat(parent, name, 0755) != 0)
+        return false;
+    if (fstatat(parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+        status.st_uid == geteuid())
+        return true;
+    (void)unlinkat(parent, name, AT_REMOVEDIR);
+    return false;
+}
+
+static void make_as_service(const struct passwd *user, const char *path)
+{
+    (void)setfsgid(user->pw_gid);
+    (void)setfsuid(user->pw_uid);
+    (void)file_make_dirs(path, NULL);
+    (void)setfsuid(geteuid());
+    (void)setfsgid(getegid());
+}
+
 /* Opens or creates `name` in `parent`, which it closes. Follows a link only if no user
  * but root can have placed it. Returns -1 after an error. */
 static int enter_directory(int parent, const char *name, bool takes_mount,
@@ -100,7 +127,7 @@ static int enter_directory(int parent, const char *name, bool takes_mount,
     struct statx status;
     bool is_trusted = fstat(parent, &above) == 0 && above.st_uid == 0 &&
                       (above.st_mode & (S_IWGRP | S_IWOTH)) == 0;
-    bool is_new = mkdirat(parent, name, 0755) == 0;
+    bool is_new = make_as_root(parent, name);
     int fd = openat(parent, name,
                     O_DIRECTORY | O_CLOEXEC | (is_trusted ? 0 : O_NOFOLLOW));
 
@@ -135,6 +162,8 @@ void paths_create(const struct site *site, const char *path, bool takes_mount)
         (void)fchmod(fd, 0700);
     if (fd >= 0)
         (void)close(fd);
+    else if (user != NULL)
+        make_as_service(user, path);
     (void)umask(mask);
     free(copy);
 }
@@ -191,7 +220,8 @@ int paths_save_drop_in(const struct new_host *new, struct errmsg *msg)
      * setup needs none. */
     if (new->drop_in.len == 0 && !file_exists(PATHS_DROP_IN))
         return 0;
-    buf_printf(&text, "# Written by \"chorad cluster init\" or \"join\".\n");
+    buf_printf(&text,
+               "# Written by \"chorad cluster init\", \"join\" or \"set\".\n");
     buf_append(&text, new->drop_in.data, new->drop_in.len);
     (void)puts("The service's settings for systemd are in " PATHS_DROP_IN ".");
     err = site_make_dirs(PATHS_DROP_IN_DIR, msg);

@@ -3,11 +3,10 @@
  * variables, and can be ended if a share hangs. */
 #include "internal.h"
 
-#include "chorad/auth.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 #include "chorad/config.h"
-#include "chorad/filter.h"
+#include "cmd/next_start.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -95,10 +94,8 @@ static int check_file_setting(const struct site *site,
 static int check_member_inputs(const struct preflight *p, struct errmsg *msg)
 {
     const struct env_list *settings = &p->new->settings;
-    const char *recipients = env_list_get(settings, "backup-encrypt-to");
     const char *backup = paths_backup_dir(&p->config);
     const char *key = p->config.auth_token;
-    struct auth_tokens *tokens = NULL;
     int err = become_service(p, msg);
 
     for (size_t i = 0; i < settings->count && err == 0; i++)
@@ -126,15 +123,14 @@ static int check_member_inputs(const struct preflight *p, struct errmsg *msg)
     for (size_t i = 0; i < p->dirs.count && err == 0; i++)
         err = paths_check(p->site, p->dirs.items[i].value,
                           p->dirs.items[i].name, msg);
-    if (err < 0)
-        return err;
-    if (auth_tokens_open(p->config.auth_token, 0, &tokens, msg) < 0)
-        return err_wrap(msg, ERR_INVALID, "--auth-token");
-    auth_tokens_close(tokens);
-    if (p->config.backup.encrypt_to.n > 0 &&
-        filter_check_recipients(recipients, msg) < 0)
-        return err_wrap(msg, ERR_INVALID, "--backup-encrypt-to");
-    return 0;
+    return err < 0 ? err : next_start_check_keys(&p->config, msg);
+}
+
+static int check_member_restart(const struct preflight *p, struct errmsg *msg)
+{
+    int err = become_service(p, msg);
+
+    return err < 0 ? err : next_start_check(&p->config, msg);
 }
 
 static int check_member_outputs(const struct preflight *p, struct errmsg *msg)
@@ -162,8 +158,9 @@ static int check_member_backup(const struct preflight *p, struct errmsg *msg)
         p->new->skips_backup_check ? NULL : paths_backup_dir(&p->config);
     int err = dir != NULL ? paths_check(p->site, "--backup-url", dir, msg) : 0;
 
-    /* On a joining host, a new directory would hide that the share is not mounted. */
-    if (err == 0 && dir != NULL && p->inviter == NULL && !p->dry_run)
+    /* Except on the first host, a new directory would hide that the share is not mounted. */
+    if (err == 0 && dir != NULL && p->inviter == NULL && !p->new->is_change &&
+        !p->dry_run)
         paths_create(p->site, dir, true);
     if (err == 0)
         err = become_service(p, msg);
@@ -229,17 +226,56 @@ static int run_preflight(const struct preflight *p,
     return err;
 }
 
+/* The warnings about variables are left to next_start_find_mistake. */
 static void print_config_warnings(const struct config *config)
 {
     for (size_t i = 0; i < config->n_notes; i++) {
         const struct config_note *note = &config->notes[i];
 
-        if (note->level >= LOG_WARN)
+        if (note->level >= LOG_WARN &&
+            (note->key == NULL ||
+             strcmp(note->key, "environment-variable") != 0))
             (void)fprintf(stderr, "Warning: %s%s%s. %s\n", note->msg,
                           note->value != NULL ? ": " : "",
                           note->value != NULL ? note->value : "",
                           note->advice != NULL ? note->advice : "");
     }
+}
+
+static int run_preflights(const struct preflight *p, bool checks_backup,
+                          struct errmsg *msg)
+{
+    int err = run_preflight(p, check_member_inputs, msg);
+
+    if (err == 0 && !p->dry_run)
+        err = run_preflight(p, check_member_outputs, msg);
+    if (err == 0 && p->new->is_change)
+        err = run_preflight(p, check_member_restart, msg);
+    if (err == 0 && checks_backup && p->config.backup.url[0] != '\0' &&
+        run_preflight(p, check_member_backup, msg) < 0)
+        err = err_wrap(msg, ERR_IO, "the member cannot use --backup-url%s",
+                       p->new->skips_backup_check
+                           ? ""
+                           : " (--skip-backup-check continues with these "
+                             "settings anyway)");
+    return err;
+}
+
+/* The ports are not checked, because the running member may have them. */
+int preflight_check_change(const struct site *site, const struct new_host *new,
+                           const struct config *config, struct errmsg *msg)
+{
+    struct preflight p = {.site = site, .new = new, .config = *config};
+    bool checks_backup = false;
+    int err;
+
+    for (size_t i = 0; i < new->given.count; i++)
+        checks_backup |= fnmatch("backup-*", new->given.items[i].name, 0) == 0;
+    print_config_warnings(config);
+    paths_list(config, &p.dirs);
+    err = run_preflights(&p, checks_backup, msg);
+    env_list_close(&p.dirs);
+    return err;
 }
 
 int preflight_check(const struct site *site, struct new_host *new,
@@ -263,16 +299,7 @@ int preflight_check(const struct site *site, struct new_host *new,
     if (err == 0)
         err = new_host_check_urls(&new->host, &p.config, msg);
     if (err == 0)
-        err = run_preflight(&p, check_member_inputs, msg);
-    if (err == 0 && !dry_run)
-        err = run_preflight(&p, check_member_outputs, msg);
-    if (err == 0 && p.config.backup.url[0] != '\0' &&
-        run_preflight(&p, check_member_backup, msg) < 0)
-        err = err_wrap(msg, ERR_IO, "the member cannot use --backup-url%s",
-                       new->skips_backup_check
-                           ? ""
-                           : " (--skip-backup-check continues with these "
-                             "settings anyway)");
+        err = run_preflights(&p, true, msg);
     env_list_close(&p.dirs);
     config_close(&p.config);
     return err;

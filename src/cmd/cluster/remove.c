@@ -96,7 +96,8 @@ static int remove_and_revoke(struct removal *removal, const char *given,
                         name);
     if (removal->target == NULL && *revoked == 0)
         return err_set(msg, ERR_NOTFOUND,
-                       "no member is named %s; see \"etcdctl member list\"",
+                       "no member is named %s, and no certificate of that name "
+                       "is left to revoke; see \"etcdctl member list\"",
                        name);
     return 0;
 }

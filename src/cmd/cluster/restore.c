@@ -7,6 +7,7 @@
 #include "chorad/base/url.h"
 #include "chorad/client.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 /* ---- the old member ---- */
@@ -72,13 +73,26 @@ static int check_others_stopped(const struct host_restore *r,
     return err;
 }
 
-static int start_restored(const struct host_restore *r, struct errmsg *msg)
+static void print_restored(struct host_restore *r)
+{
+    restore_release_stdout(r);
+    (void)printf("%s is restored to revision %" PRIu64 "%s.\n",
+                 r->new->host.name, r->source_revision,
+                 r->site->has_service ? ", and is running" : "");
+    restore_report_dropped(r);
+}
+
+/* Without systemd, service_start_member prints the operator's next step. */
+static int start_restored(struct host_restore *r, struct errmsg *msg)
 {
     const struct managed_host *host = &r->new->host;
-    int err = service_start_member(r->site, r->new, msg);
     struct errmsg refusal = {""};
     char *url;
+    int err;
 
+    if (!r->site->has_service)
+        print_restored(r);
+    err = service_start_member(r->site, r->new, msg);
     if (err < 0) {
         if (site_enter(r->site, NULL) == 0 &&
             former_peers_read_refusal(r->site->dir, &refusal) == ERR_BUSY)
@@ -86,10 +100,13 @@ static int start_restored(const struct host_restore *r, struct errmsg *msg)
         site_leave();
         return err;
     }
+    if (r->site->has_service)
+        print_restored(r);
     url = managed_url(host->address, host->port);
-    (void)printf("Do not restore another host. While %s runs, run this on each "
-                 "of the others in turn:\n  chorad cluster restore --join %s\n",
-                 host->name, url + strlen("https://"));
+    (void)printf(
+        "Next, while %s runs, run this on each of the other hosts in "
+        "turn. Do not restore them.\n  chorad cluster restore --join %s\n",
+        host->name, url + strlen("https://"));
     free(url);
     return 0;
 }
@@ -106,7 +123,6 @@ static int replace_with_restored(struct host_restore *r, int64_t timeout_s,
      * writes until it stops. */
     if (was_running)
         restore_read_old(r);
-    restore_report_dropped(r);
     err = drop_old_identity(r->site, msg);
     if (err == 0)
         err = new_host_save(r->new, r->site, msg);
@@ -138,8 +154,11 @@ static int restore_first_host(struct host_restore *r, const char *source,
     host_identity_format(host->name, random_u64(), host->identity);
     err = restore_build(r, source, msg);
     if (err == 0 && is_dry) {
+        restore_release_stdout(r);
+        (void)printf("The source can be restored, to revision %" PRIu64
+                     ". Nothing was changed.\n",
+                     r->source_revision);
         restore_report_dropped(r);
-        (void)puts("The source can be restored. Nothing was changed.");
     } else if (err == 0) {
         err = replace_with_restored(r, timeout_s, msg);
     }
@@ -175,6 +194,25 @@ static int read_join_flag(const char *flag, struct managed_token *target,
     return err;
 }
 
+static int start_joined(struct host_restore *r, struct errmsg *msg)
+{
+    const char *name = r->new->host.name;
+    int err;
+
+    if (!r->site->has_service) {
+        restore_release_stdout(r);
+        (void)printf("%s is ready to join the restored cluster.\n", name);
+    }
+    err = service_start_member(r->site, r->new, msg);
+    restore_release_stdout(r);
+    if (err < 0)
+        return err;
+    if (r->site->has_service)
+        (void)printf("%s has joined the restored cluster.\n", name);
+    (void)puts("Next, run this command on any host that has not joined yet.");
+    return 0;
+}
+
 static int join_restored_host(struct host_restore *r, struct join *join,
                               int64_t timeout_s, struct errmsg *msg)
 {
@@ -188,14 +226,16 @@ static int join_restored_host(struct host_restore *r, struct join *join,
     if (err == 0)
         err = restore_check_target(r, target, &is_listed, msg);
     site_leave();
-    if (err == 0 && r->options.cluster.dry_run)
+    if (err == 0 && r->options.cluster.dry_run) {
+        restore_release_stdout(r);
         (void)puts("This host can join. Nothing was changed.");
+    }
     if (r->options.cluster.dry_run)
         return err;
     /* An interrupted command has already started the new member. */
     if (is_listed && managed_file_exists(site->dir, MANAGED_PENDING) &&
         file_exists(data_path(site->data_dir, DATA_MEMBER).text))
-        return service_start_member(site, &join->new, msg);
+        return start_joined(r, msg);
     if (err == 0)
         err = stop_old_member(r, timeout_s, msg);
     if (err == 0)
@@ -217,7 +257,7 @@ static int join_restored_host(struct host_restore *r, struct join *join,
     if (err == 0)
         err = join_enter_cluster(join, msg);
     site_leave();
-    return err < 0 ? err : service_start_member(site, &join->new, msg);
+    return err < 0 ? err : start_joined(r, msg);
 }
 
 /* ---- the command ---- */
@@ -286,9 +326,11 @@ int cluster_restore_run(const struct options *options)
         err = choose_source(&r, options->backup.url, &source, &msg);
     if (err == 0)
         err = site_enter(&join.site, &msg);
+    restore_hold_details(&r);
     if (err == 0)
         err = source != NULL ? restore_first_host(&r, source, timeout_s, &msg)
                              : join_restored_host(&r, &join, timeout_s, &msg);
+    restore_print_details(&r);
     site_close(&join.site);
     env_list_close(&settings);
     buf_close(&r.revocations);

@@ -47,6 +47,11 @@ struct host_restore {
     uint64_t revision; /* at which this host enters the new cluster */
     uint64_t replaced_history;
     bool had_authentication;
+
+    /* Set by restore_hold_details. */
+    FILE *real_stdout; /* NULL: the output is not held */
+    char *details;
+    size_t details_len;
 };
 
 /* ---- restore_settings.c ---- */
@@ -65,8 +70,6 @@ int restore_take_settings(struct host_restore *r,
 bool restore_member_is_running(const struct host_restore *r);
 /* Reads what the running member or its files report. They may be missing or damaged. */
 void restore_read_old(struct host_restore *r);
-/* Prints how many revisions the source lacks, if that is known. */
-void restore_report_dropped(const struct host_restore *r);
 /* Fails if the cluster at `target` has no quorum, or lists this host's name or URL for a
  * member that has run. Sets *is_listed if it has any member at that URL. Sets r->revision.
  * Unless this is a dry run, it passes this host's revocations on to that cluster. */
@@ -82,8 +85,21 @@ int restore_check_flags(const struct options *options, const char *source,
 /* Verifies the source and builds the new data. Changes nothing else. */
 int restore_build(struct host_restore *r, const char *source,
                   struct errmsg *msg);
+
+/* ---- restore_report.c ---- */
+
+/* Collects what the steps of a restore print on stdout, so that the result can precede it. */
+void restore_hold_details(struct host_restore *r);
+/* Lets later output pass again. Idempotent. */
+void restore_release_stdout(struct host_restore *r);
+/* Releases stdout, and prints the collected text under a heading. */
+void restore_print_details(struct host_restore *r);
+/* Prints how many revisions the source lacks, if that is known. */
+void restore_report_dropped(const struct host_restore *r);
 /* Prints the new revision, and the state of authentication and of the backup. */
 void restore_report(const struct host_restore *r);
+/* Names the settings of a rebuilt cluster that may differ from the lost cluster's. */
+void restore_report_settings(const struct new_host *new);
 
 /* ---- restore_auth.c ---- */
 
@@ -101,9 +117,8 @@ int restore_pass_revocations(struct admin *admin, struct bytes known,
 /* Creates the data and WAL directories, and removes unfinished new data. */
 int restore_prepare_dirs(struct host_restore *r, struct errmsg *msg);
 /* Creates the directories for the new data and, if it is separate, its WAL. Only root can
- * change them, unless `as_member`. */
-int restore_open_new(struct host_restore *r, bool as_member,
-                     struct errmsg *msg);
+ * change them. */
+int restore_open_new(struct host_restore *r, struct errmsg *msg);
 /* Returns the path of such a directory. The member's user cannot redirect it. */
 struct data_path restore_new_path(int fd);
 void restore_discard_new(struct host_restore *r);

@@ -12,13 +12,10 @@
 #include "cmd/restore.h"
 #include "cmd/snapshot.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <unistd.h>
 
-#define FILE_SCHEME "file://"
 #define RECENT_MS UINT64_C(300000)
 
 static bool is_backup_url(const char *source)
@@ -199,14 +196,6 @@ static int edit_restored(void *arg, struct store *store,
 
 /* ---- the build ---- */
 
-/* NFS usually treats root as an anonymous user, which cannot read the member's backup. */
-static bool is_closed_to_root(const char *source)
-{
-    return strncmp(source, FILE_SCHEME, strlen(FILE_SCHEME)) == 0 &&
-           access(source + strlen(FILE_SCHEME), R_OK | X_OK) != 0 &&
-           errno == EACCES;
-}
-
 static int run_restore_request(const struct restore_request *request,
                                const struct options *options,
                                struct errmsg *msg)
@@ -226,7 +215,6 @@ int restore_build(struct host_restore *r, const char *source,
 {
     const struct managed_host *host = &r->new->host;
     const struct restore_hook hook = {edit_restored, r, r->old_history};
-    bool as_member = is_closed_to_root(source);
     struct data_path data;
     struct data_path wal;
     char *url = managed_url(host->address, host->port + MANAGED_PEER_PORT);
@@ -248,46 +236,16 @@ int restore_build(struct host_restore *r, const char *source,
     if (err == 0)
         err = restore_prepare_dirs(r, msg);
     if (err == 0)
-        err = restore_open_new(r, as_member, msg);
+        err = restore_open_new(r, msg);
     data = restore_new_path(r->build_fds[0]);
     wal = restore_new_path(r->build_fds[1]);
     request.data_dir = data.text;
     request.wal_dir = r->wal_dir != NULL ? wal.text : NULL;
-    if (err == 0 && as_member)
-        err = site_enter(r->site, msg);
     if (err == 0)
         err = run_restore_request(&request, &r->options, msg);
-    site_leave();
     if (err < 0)
         restore_discard_new(r);
     free(members);
     free(url);
     return err;
-}
-
-void restore_report(const struct host_restore *r)
-{
-    if (r->options.backup.bump_revision == NULL)
-        (void)printf("The new cluster starts at revision %" PRIu64
-                     "; earlier revisions are compacted.\n",
-                     r->revision);
-    (void)puts(
-        r->had_authentication
-            ? "Authentication is on, with the source's users and roles."
-            : "Authentication is on, but it was off in the source. Each "
-              "client needs a user with a role. If the source has a user root, "
-              "that user keeps its password and is now an administrator.");
-    if (!location_is_given(&r->options.backup))
-        (void)fprintf(
-            stderr,
-            "Warning: this cluster has no backup. Unless this is a drill, set "
-            "ETCD_BACKUP_URL in %s on every host, and restart the members.\n",
-            r->site->settings);
-    else if (r->replaced_history != 0)
-        (void)printf("It backs up to %s, where it replaces history %016" PRIx64
-                     ". That history stays available with --history.\n",
-                     r->options.backup.url, r->replaced_history);
-    else
-        (void)printf("It backs up to %s, in a new history.\n",
-                     r->options.backup.url);
 }

@@ -40,13 +40,12 @@ static int give_to_member(const struct site *site, int fd, struct errmsg *msg)
 {
     struct data_path path = restore_new_path(fd);
     struct stat owner;
-    struct stat status;
     FTS *tree;
     int err = 0;
 
-    if (stat(site->dir, &owner) != 0 || fstat(fd, &status) != 0)
+    if (stat(site->dir, &owner) != 0)
         return err_errno(msg, errno, "stat %s", site->dir);
-    if (geteuid() != 0 || status.st_uid != 0)
+    if (geteuid() != 0)
         return 0;
     tree =
         fts_open((char *[]){path.text, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
@@ -62,8 +61,8 @@ static int give_to_member(const struct site *site, int fd, struct errmsg *msg)
     return err;
 }
 
-static int open_build_dir(const struct site *site, const char *path,
-                          bool as_member, int *fd, struct errmsg *msg)
+static int open_build_dir(const struct site *site, const char *path, int *fd,
+                          struct errmsg *msg)
 {
     int err = site_enter(site, msg);
 
@@ -71,25 +70,23 @@ static int open_build_dir(const struct site *site, const char *path,
         (mkdir(path, 0700) != 0 ||
          (*fd = open(path, O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) < 0))
         err = err_errno(msg, errno, "create %s", path);
-    if (!as_member)
-        site_leave();
+    site_leave();
     if (err == 0 && (fchown(*fd, geteuid(), getegid()) != 0 ||
                      fchmod(*fd, 0700) != 0 || mkdirat(*fd, BUILT, 0700) != 0))
         err = err_errno(msg, errno, "create a directory in %s", path);
-    site_leave();
     return err;
 }
 
-int restore_open_new(struct host_restore *r, bool as_member, struct errmsg *msg)
+int restore_open_new(struct host_restore *r, struct errmsg *msg)
 {
     int err = open_build_dir(
-        r->site, data_path(r->site->data_dir, RESTORE_NEW_DATA).text, as_member,
+        r->site, data_path(r->site->data_dir, RESTORE_NEW_DATA).text,
         &r->build_fds[0], msg);
 
     if (err < 0 || r->wal_dir == NULL)
         return err;
     return open_build_dir(r->site, data_path(r->wal_dir, RESTORE_NEW_WAL).text,
-                          as_member, &r->build_fds[1], msg);
+                          &r->build_fds[1], msg);
 }
 
 static void discard_build_dir(const struct site *site, const char *path,

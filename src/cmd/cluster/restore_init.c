@@ -65,6 +65,7 @@ int restore_founder(const struct site *site, struct new_host *new,
         return err;
     restore_report(&r);
     (void)puts("The CAs are new, so each client needs a new certificate from "
-               "\"chorad certs client USER\".");
+               "\"chorad app renew USER\".");
+    restore_report_settings(new);
     return 0;
 }

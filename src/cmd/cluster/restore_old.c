@@ -1,7 +1,6 @@
 /* Examines the member that a restore replaces, and the cluster that --join enters. */
 #include "restore.h"
 
-#include "chorad/base/defaults.h"
 #include "chorad/base/log.h"
 #include "chorad/base/url_compare.h"
 #include "chorad/identity.h"
@@ -119,24 +118,6 @@ void restore_read_old(struct host_restore *r)
     r->old_history = old.history;
     r->old_revision =
         MAX(MAX(r->old_revision, old.revision), MAX(restored, revision));
-}
-
-void restore_report_dropped(const struct host_restore *r)
-{
-    uint64_t count = r->old_revision - r->source_revision;
-
-    if (r->old_revision <= r->source_revision)
-        return;
-    (void)printf("The cluster has reached revision %" PRIu64
-                 ", and the source ends at %" PRIu64 ": ",
-                 r->old_revision, r->source_revision);
-    /* A larger difference may come from an earlier restore. */
-    if (count < DEFAULT_REVISION_STEP)
-        (void)printf("the restore drops at least %" PRIu64 " revision(s).\n",
-                     count);
-    else
-        (void)puts("the restore drops all later writes, including those since "
-                   "an earlier restore.");
 }
 
 /* ---- the cluster to join ---- */

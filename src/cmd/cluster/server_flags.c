@@ -37,8 +37,8 @@ const char *server_flag_refusal(const char *name)
     return NULL;
 }
 
-static int add_server_flag(const struct server_flag *flag, struct env_list *out,
-                           struct errmsg *msg)
+int server_flag_add(const struct server_flag *flag, struct env_list *out,
+                    struct errmsg *msg)
 {
     const char *refusal = server_flag_refusal(flag->name);
     const char *earlier = env_list_get(out, flag->name);
@@ -64,23 +64,31 @@ static int add_server_flag(const struct server_flag *flag, struct env_list *out,
     return 0;
 }
 
+int server_flags_check_compaction(const struct env_list *given,
+                                  struct errmsg *msg)
+{
+    const char *mode = env_list_get(given, "auto-compaction-mode");
+
+    if (mode == NULL || strcmp(mode, "revision") != 0 ||
+        env_list_get(given, "auto-compaction-retention") != NULL)
+        return 0;
+    return err_set(msg, ERR_INVALID,
+                   "--auto-compaction-mode=revision requires a number of "
+                   "revisions as --auto-compaction-retention");
+}
+
 int server_flags_read(const struct options *options, struct env_list *out,
                       struct errmsg *msg)
 {
     const struct cluster_options *flags = &options->cluster;
     struct env_list alone = {0};
     struct config config;
-    const char *mode;
     int err = 0;
 
     for (size_t i = 0; i < flags->server_flag_count && err == 0; i++)
-        err = add_server_flag(&flags->server_flags[i], out, msg);
-    mode = env_list_get(out, "auto-compaction-mode");
-    if (err == 0 && mode != NULL && strcmp(mode, "revision") == 0 &&
-        env_list_get(out, "auto-compaction-retention") == NULL)
-        err = err_set(msg, ERR_INVALID,
-                      "--auto-compaction-mode=revision requires a number of "
-                      "revisions as --auto-compaction-retention");
+        err = server_flag_add(&flags->server_flags[i], out, msg);
+    if (err == 0)
+        err = server_flags_check_compaction(out, msg);
     if (err < 0)
         return err;
     /* The heartbeat interval and the election timeout are checked against each

@@ -328,7 +328,9 @@ int cluster_set_address_run(const struct options *options)
     (void)printf("%s is registered at %s.\n", move.host.name,
                  move.host.address);
     for (size_t i = 1; i < move.names.n; i++)
-        (void)printf("Its certificates are also valid for %s.\n", names[i]);
+        (void)printf("Its certificates are also valid for %s. A running member "
+                     "loads them within 5 seconds.\n",
+                     names[i]);
     if (!move.is_published && !move.site.has_service)
         (void)puts("Restart the member.");
     (void)puts("Update any client that has an old address.");

@@ -3,12 +3,11 @@
 
 #include "chorad/base/file.h"
 #include "chorad/config.h"
+#include "chorad/data_dir.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#define SETTINGS_MAX_BYTES ((size_t)1 << 20)
 
 /* Appends NAME=value and frees `value`. */
 static void put_variable(struct buf *out, const char *name, char *value)
@@ -85,6 +84,9 @@ void settings_format(const struct site *site, const struct new_host *new,
                "the member.\nETCD_NAME=%s\n",
                host->is_founder ? "init" : "join", host->name);
     put_variable(out, "ETCD_DATA_DIR", mem_strdup(site->data_dir));
+    if (env_list_get(&new->settings, "audit-log") == NULL)
+        env_file_append(out, "ETCD_AUDIT_LOG",
+                        data_path(site->data_dir, DATA_AUDIT).text);
     put_server_flags(&new->settings, out);
     put_urls(new, out);
     put_certificates(site->dir, out);
@@ -208,7 +210,7 @@ static int write_settings(const struct site *site, const struct new_host *new,
     struct stat status;
     bool is_secret =
         stat(site->settings, &status) == 0 && (status.st_mode & S_IROTH) == 0;
-    int err = file_read(site->settings, SETTINGS_MAX_BYTES, &present, msg);
+    int err = file_read(site->settings, ENV_FILE_BYTES_MAX, &present, msg);
 
     env_file_parse(bytes_of(present.data, present.len), &variables);
     buf_append(&present, "", 1);

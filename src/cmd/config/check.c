@@ -15,6 +15,7 @@
 #include <string.h>
 
 #define MAX_ELECTION_MS 50000
+#define MIN_AUDIT_LOG_BYTES ((uint64_t)1000000)
 #define MAX_PORT 65535
 #define MAX_LEADER_PRIORITY 1000000
 #define MAX_SAMPLING_PER_MILLION 1000000
@@ -369,6 +370,10 @@ int config_check(struct config *config, struct errmsg *msg)
     if (check_compaction(config, msg) < 0 || check_features(config, msg) < 0 ||
         check_tls(config, msg) < 0 || check_backup(config, msg) < 0)
         return ERR_INVALID;
+    if (config->audit_log_bytes < MIN_AUDIT_LOG_BYTES)
+        return err_set(msg, ERR_INVALID,
+                       "--audit-log-size must be at least 1MB; to keep no "
+                       "audit log, leave --audit-log empty");
     if (strcmp(config->metrics, "basic") != 0 &&
         strcmp(config->metrics, "extensive") != 0)
         config_warn(config, "unknown metrics level is treated as basic",

@@ -61,13 +61,9 @@ void config_print_version(FILE *out)
 void config_print_usage(FILE *out)
 {
     static const char text[] =
-        "Usage:\n"
-        "\n"
+        "Run a member:\n"
         "  chorad [flags]\n"
-        "    Run a member.\n"
-        "\n"
-        "  chorad <command> [flags]\n"
-        "    Run a command. \"chorad help <command>\" describes it.\n"
+        "    Start the server with these flags.\n"
         "\n"
         "  chorad --version\n"
         "    Print the version.\n"

@@ -59,6 +59,16 @@ static const char *directory_of(struct tool_connection *connection,
     return dir;
 }
 
+const char *doctor_host_dir(struct tool_connection *connection)
+{
+    const char *dir = directory_of(connection, connection->config.ca_file);
+
+    return dir != NULL && (managed_file_exists(dir, MANAGED_HOST) ||
+                           managed_file_exists(dir, MANAGED_PEERS))
+               ? dir
+               : NULL;
+}
+
 static bool is_signed_by(const char *path, const struct tls_pair *ca)
 {
     struct tls_cert_facts facts;
@@ -92,7 +102,6 @@ void doctor_collect_client(struct tool_connection *connection,
     const char *cert_file = connection->config.cert_file;
     const char *dir = directory_of(connection, connection->config.ca_file);
     struct tls_cert_facts facts;
-    struct managed_host host;
     struct tls_pair ca = {0};
 
     cluster->etcdctl_variables = etcdctl_variables(connection, options);
@@ -101,7 +110,7 @@ void doctor_collect_client(struct tool_connection *connection,
         cluster->client_cert_lifetime_s =
             (double)(facts.validity.until_s - facts.validity.from_s);
     }
-    if (dir != NULL && managed_host_read(dir, &host, NULL) == 0) {
+    if (dir != NULL && doctor_host_dir(connection) != NULL) {
         char *admin = mem_printf("%s/admin.pem", dir);
 
         cluster->on_managed_host = true;
@@ -109,9 +118,6 @@ void doctor_collect_client(struct tool_connection *connection,
                                         connection->config.user == NULL &&
                                         file_is_same(cert_file, admin);
         free(admin);
-        for (size_t i = 0; i < cluster->member_count; i++)
-            cluster->members[i].is_local =
-                strcmp(cluster->members[i].name.text, host.name) == 0;
     } else if (dir != NULL && pki_read(dir, "ca", &ca, NULL) == 0) {
         cluster->ca_dir = dir;
         find_renewable(connection, &ca, cluster);

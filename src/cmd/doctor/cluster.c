@@ -6,6 +6,27 @@
 #include <math.h>
 #include <stdlib.h>
 
+/* If the member's endpoint is a load balancer, a URL that reaches the member replaces it. */
+static void scrape_member(struct collector *c, struct doctor_member *member)
+{
+    const Etcdserverpb__Member *listed =
+        c->listed[member - c->cluster->members];
+
+    if (doctor_scrape(c->connection, c->metrics_urls, member) !=
+        ERR_MEMBER_NOT_FOUND)
+        return;
+    for (size_t i = 0; listed != NULL && i < listed->n_clienturls; i++)
+        (void)probe_client_url(c, listed->clienturls[i]);
+    for (struct probe *p = c->probes; p < c->probes + c->probe_count; p++) {
+        if (p->member == member || !probe_reaches(c, p, member->id))
+            continue;
+        member->endpoint = doctor_text_of(p->url);
+        member->error = doctor_text_of("");
+        if (doctor_scrape(c->connection, NULL, member) == 0)
+            return;
+    }
+}
+
 /* Scrapes the member's metrics. The Status response supplies the database
  * sizes, and the leader and quota facts if the metrics lack them. */
 static void read_facts(struct collector *c, const struct probe *probe)
@@ -13,7 +34,7 @@ static void read_facts(struct collector *c, const struct probe *probe)
     const Etcdserverpb__StatusResponse *status = probe->status;
     double *facts = probe->member->facts;
 
-    doctor_scrape(c->connection, c->metrics_urls, probe->member);
+    scrape_member(c, probe->member);
     probe->member->runs_etcd = probe_is_certainly_etcd(probe);
     if (isnan(facts[DOCTOR_HAS_LEADER]))
         facts[DOCTOR_HAS_LEADER] = status->leader != 0;
@@ -69,41 +90,65 @@ static void examine_members(struct collector *c)
     probe_space(c);
 }
 
+static int refuse_endpoint(const struct probe *probe, const char *advice,
+                           struct errmsg *msg)
+{
+    if (probe->proxied != NULL)
+        advice = "; add a member to --endpoints";
+    else if (probe->err == ERR_LEARNER ||
+             (probe->status != NULL && probe->status->islearner))
+        advice = "; add a voter to --endpoints";
+    return err_set(msg, ERR_IO, "cannot examine %s: %s%s", probe->url,
+                   probe->msg.text, advice);
+}
+
+/* Adds the endpoint as a member if its metrics show why it serves no requests. Returns whether
+ * they report a leader. */
+static bool add_by_metrics(struct collector *c, const struct probe *probe)
+{
+    struct doctor_member *member = doctor_add_member(c->cluster, 0, probe->url);
+    bool has_leader;
+
+    if (member == NULL)
+        return false;
+    member->endpoint = member->name;
+    (void)doctor_scrape(c->connection, NULL, member);
+    member->reachable = member->facts[DOCTOR_HAS_LEADER] == 0;
+    has_leader = member->facts[DOCTOR_HAS_LEADER] > 0;
+    if (!member->reachable && !(member->facts[DOCTOR_REPAIRING] > 0) &&
+        !(member->facts[DOCTOR_REJOINING] > 0))
+        c->cluster->member_count--;
+    return has_leader;
+}
+
 /* Examines the endpoints by their metrics alone, after none has returned the
  * member list. A login needs a leader, but the metrics still show that a member
  * has no leader, or is repairing or rejoining. */
 static int examine_without_login(struct collector *c, struct errmsg *msg)
 {
     struct doctor_cluster *cluster = c->cluster;
-    const struct probe *failed = &c->probes[0];
+    const struct probe *end = c->probes + c->probe_count;
 
-    for (size_t i = 0; i < c->probe_count && i < DOCTOR_MEMBERS_MAX; i++) {
-        const struct probe *probe = &c->probes[i];
-        struct doctor_member *member =
-            doctor_add_member(cluster, 0, probe->url);
-
-        member->endpoint = member->name;
-        doctor_scrape(c->connection, NULL, member);
-        member->reachable = member->facts[DOCTOR_HAS_LEADER] == 0;
-        if (member->facts[DOCTOR_HAS_LEADER] > 0)
-            return err_set(
-                msg, ERR_IO, "cannot examine %s: %s%s", probe->url,
-                probe->msg.text,
-                probe->err == ERR_LEARNER ||
-                        (probe->status != NULL && probe->status->islearner)
-                    ? "; add a voter to --endpoints"
-                    : "");
-        if (!member->reachable && !(member->facts[DOCTOR_REPAIRING] > 0) &&
-            !(member->facts[DOCTOR_REJOINING] > 0))
-            cluster->member_count--;
-    }
     cluster->members_unknown = true;
     cluster->no_hashes = doctor_text_of("the members do not serve requests");
+    for (const struct probe *p = c->probes; p < end; p++)
+        if (p->proxied == NULL && add_by_metrics(c, p))
+            return refuse_endpoint(p, "", msg);
+    /* A gRPC proxy passes on the status of any member, so it is the last resort. */
+    for (const struct probe *p = c->probes;
+         p < end && cluster->member_count == 0; p++) {
+        if (p->proxied != NULL && p->proxied->leader == 0) {
+            struct doctor_member *member =
+                doctor_add_member(cluster, 0, p->url);
+
+            member->reachable = true;
+            member->facts[DOCTOR_HAS_LEADER] = 0;
+        }
+    }
     if (cluster->member_count > 0)
         return 0;
-    return err_set(msg, ERR_IO,
-                   "cannot examine %s: %s; check --endpoints and the TLS flags",
-                   failed->url, failed->msg.text);
+    return refuse_endpoint(&c->probes[0],
+                           "; check --endpoints and the TLS flags", msg);
 }
 
 /* Adds the scheme that the client would assume. */
@@ -124,35 +169,58 @@ static const char *full_url(struct collector *c, const char *endpoint)
     return copy;
 }
 
-static int collect_from_endpoints(struct collector *c, struct errmsg *msg)
+static struct probe *find_first_list(struct collector *c, size_t from)
+{
+    for (size_t i = from; i < c->probe_count; i++)
+        if (c->probes[i].status != NULL &&
+            probe_first_list(c, &c->probes[i]) == 0)
+            return &c->probes[i];
+    return NULL;
+}
+
+/* Stops at the first host that serves the member list, which names the others. */
+static struct probe *ask_other_hosts(struct collector *c, const char *urls)
+{
+    struct probe *first = NULL;
+    char *rest;
+
+    for (const char *url = strtok_r(arena_strdup(&c->arena, urls), ",", &rest);
+         url != NULL && first == NULL; url = strtok_r(NULL, ",", &rest)) {
+        size_t known = c->probe_count;
+        const struct probe *probe = probe_url(c, url);
+
+        first = find_first_list(c, known);
+        if (first == NULL && probe != NULL)
+            c->cluster->dead_endpoint = probe_failure(probe);
+    }
+    return first;
+}
+
+static int collect_from_endpoints(struct collector *c, const char *other_hosts,
+                                  struct errmsg *msg)
 {
     const struct client_config *config = &c->connection->config;
-    struct probe *first = NULL;
+    struct probe *first;
     size_t endpoint_count;
+    int err;
 
     for (size_t i = 0; i < config->n_endpoints; i++)
         (void)probe_url(c, full_url(c, config->endpoints[i]));
     endpoint_count = c->probe_count;
-    for (size_t i = 0; i < c->probe_count; i++) {
-        struct probe *probe = &c->probes[i];
-
-        if (probe->status == NULL)
-            continue;
-        if (first == NULL && probe_first_list(c, probe) == 0)
-            first = probe;
-        if (first != NULL && i < endpoint_count &&
-            !probe_reaches(c, probe, probe->status->header->member_id))
-            return err_set(msg, ERR_CLUSTER_ID_MISMATCH,
-                           "%s and %s belong to different clusters", first->url,
-                           probe->url);
-    }
+    err = probe_one_cluster(c, endpoint_count, msg);
+    if (err < 0)
+        return err;
+    first = find_first_list(c, 0);
+    if (first == NULL)
+        first = ask_other_hosts(c, other_hosts);
     if (first == NULL)
         return examine_without_login(c, msg);
-    for (size_t i = 0; i < endpoint_count; i++)
-        if (c->probes[i].status == NULL)
-            c->cluster->dead_endpoint = probe_failure(&c->probes[i]);
     if (first->status->leader != 0)
         probe_auth(c, first);
+    c->cluster->dead_endpoint = doctor_text_of("");
+    for (size_t i = 0; i < endpoint_count; i++)
+        if (c->probes[i].status == NULL && c->probes[i].proxied == NULL)
+            c->cluster->dead_endpoint = probe_failure(&c->probes[i]);
     probe_own_lists(c);
     examine_members(c);
     doctor_adopt_right_list(c->cluster);
@@ -162,7 +230,7 @@ static int collect_from_endpoints(struct collector *c, struct errmsg *msg)
 }
 
 int doctor_collect_cluster(struct tool_connection *connection,
-                           const char *metrics_urls,
+                           const char *metrics_urls, const char *other_hosts,
                            struct doctor_cluster *cluster, struct errmsg *msg)
 {
     struct collector *c = mem_zalloc(sizeof(*c));
@@ -173,7 +241,7 @@ int doctor_collect_cluster(struct tool_connection *connection,
     c->cluster = cluster;
     c->lists = &connection->arena;
     cluster->compares_lists = true;
-    err = collect_from_endpoints(c, msg);
+    err = collect_from_endpoints(c, other_hosts, msg);
     for (size_t i = 0; i < c->probe_count; i++)
         client_close(c->probes[i].client);
     arena_close(&c->arena);

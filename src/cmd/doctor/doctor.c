@@ -1,100 +1,10 @@
-/* Implements "chorad doctor": collects the facts and prints the findings. */
+/* Implements "chorad doctor": collects the facts and has them diagnosed. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 
 #include <stdlib.h>
-
-static const char *report_text(const struct json_object *item, const char *name)
-{
-    return json_object_get_string(json_member(item, name, json_type_string));
-}
-
-/* Returns whether an earlier finding suggests the same command. */
-static bool repeats_command(const struct json_object *findings, size_t index)
-{
-    const char *command =
-        report_text(json_object_array_get_idx(findings, index), "command");
-
-    for (size_t i = 0; i < index; i++)
-        if (strcmp(
-                report_text(json_object_array_get_idx(findings, i), "command"),
-                command) == 0)
-            return true;
-    return false;
-}
-
-static void print_finding(const struct json_object *finding, bool repeats)
-{
-    const char *member = report_text(finding, "member");
-    const char *command = report_text(finding, "command");
-    bool critical = strcmp(report_text(finding, "severity"), "critical") == 0;
-
-    (void)printf("%s %s%s%s: %s\n  %s\n", critical ? "CRITICAL" : "WARNING",
-                 report_text(finding, "check"), member != NULL ? " on " : "",
-                 member != NULL ? member : "", report_text(finding, "problem"),
-                 report_text(finding, "remedy"));
-    if (command[0] != '\0' && repeats)
-        (void)puts("  The command of an earlier finding does this.");
-    else if (command[0] != '\0')
-        (void)printf("  $ %s\n", command);
-    (void)putchar('\n');
-}
-
-static void print_skipped(const struct json_object *skipped)
-{
-    const struct json_object *members =
-        json_member(skipped, "members", json_type_array);
-
-    (void)printf("  %s", report_text(skipped, "check"));
-    for (size_t i = 0; i < json_object_array_length(members); i++)
-        (void)printf(
-            "%s%s", i == 0 ? " on " : ", ",
-            json_object_get_string(json_object_array_get_idx(members, i)));
-    (void)printf(": %s\n", report_text(skipped, "reason"));
-}
-
-static void print_summary(size_t findings, const struct json_object *skipped)
-{
-    size_t count = json_object_array_length(skipped);
-    bool failed = false;
-
-    for (size_t i = 0; i < count; i++)
-        failed |= json_object_get_boolean(
-            json_member(json_object_array_get_idx(skipped, i), "failed",
-                        json_type_boolean));
-    if (findings > 0)
-        (void)printf(
-            "%zu problem%s found.%s\n", findings, findings == 1 ? "" : "s",
-            failed ? " Some checks could not run, so there may be more." : "");
-    else if (failed)
-        (void)puts(
-            "Incomplete: some checks could not run. The others found nothing.");
-    else if (count > 0)
-        (void)puts("The checks that apply found nothing. The others need facts "
-                   "that this server or directory does not supply.");
-    else
-        (void)puts("No problems found.");
-}
-
-static void print_diagnosis(const struct json_object *report)
-{
-    const struct json_object *findings =
-        json_member(report, "findings", json_type_array);
-    const struct json_object *skipped =
-        json_member(report, "skipped", json_type_array);
-    size_t count = json_object_array_length(findings);
-
-    for (size_t i = 0; i < count; i++)
-        print_finding(json_object_array_get_idx(findings, i),
-                      repeats_command(findings, i));
-    if (json_object_array_length(skipped) > 0)
-        (void)puts("Not checked:");
-    for (size_t i = 0; i < json_object_array_length(skipped); i++)
-        print_skipped(json_object_array_get_idx(skipped, i));
-    print_summary(count, skipped);
-}
 
 static int diagnose_and_print(struct doctor_cluster *cluster,
                               const struct options *options)
@@ -112,7 +22,7 @@ static int diagnose_and_print(struct doctor_cluster *cluster,
         (void)puts(json_object_to_json_string_ext(
             report, JSON_C_TO_STRING_NOSLASHESCAPE));
     else
-        print_diagnosis(report);
+        doctor_print(report);
     json_object_put(report);
     return codes[worst];
 }
@@ -127,29 +37,18 @@ static int examine_directory(const struct options *options,
     return diagnose_and_print(cluster, options);
 }
 
-static int examine_cluster(const struct options *options,
-                           struct tool_connection *connection,
-                           struct doctor_cluster *cluster)
+static int explain_failure(const struct tool_connection *connection,
+                           const struct doctor_cluster *cluster, int err,
+                           struct errmsg *msg)
 {
-    struct errmsg msg = {""};
-    int code = tool_connection_find(connection, options);
-    int err;
-
-    if (code != EXIT_OK)
-        return code;
-    err = doctor_collect_cluster(connection, options->metrics_urls, cluster,
-                                 &msg);
-    doctor_collect_client(connection, options, cluster);
-    if (err == 0)
-        return diagnose_and_print(cluster, options);
     /* An expired client certificate is named here, because the server's TLS
      * alert often arrives only as a closed connection. */
     if (cluster->client_cert_expiry_s > 0 &&
         cluster->client_cert_expiry_s < (double)clock_wall_s())
-        (void)err_wrap(&msg, err,
+        (void)err_wrap(msg, err,
                        "the client certificate %s has expired; renew it",
                        connection->config.cert_file);
-    (void)tool_fail(&msg);
+    (void)tool_fail(msg);
     if (cluster->on_managed_host)
         (void)fputs("If this host's member is stopped, start it with "
                     "\"systemctl enable --now chorad\" or its start command, "
@@ -158,6 +57,39 @@ static int examine_cluster(const struct options *options,
                     "changed, run \"chorad cluster set-address ADDRESS\".\n",
                     stderr);
     return EXIT_FAILED;
+}
+
+/* If no member can be examined but that of this host is stopped, that is the diagnosis. */
+static int examine_cluster(const struct options *options,
+                           struct tool_connection *connection,
+                           struct doctor_cluster *cluster)
+{
+    struct errmsg msg = {""};
+    int code = tool_connection_find_host(connection, options);
+    const char *dir = code == EXIT_OK ? doctor_host_dir(connection) : NULL;
+    bool is_pinned = tool_is_from_flag(options->endpoints, "ETCDCTL_ENDPOINTS");
+    const char *others = "";
+    int err;
+
+    if (code != EXIT_OK)
+        return code;
+    if (dir != NULL && !is_pinned)
+        others = doctor_other_hosts(connection, dir);
+    err = doctor_collect_cluster(connection, options->metrics_urls, others,
+                                 cluster, &msg);
+    if (err == ERR_CLUSTER_ID_MISMATCH)
+        return tool_fail(&msg);
+    if (err < 0)
+        cluster->member_count = 0;
+    doctor_collect_client(connection, options, cluster);
+    if (dir != NULL)
+        doctor_collect_host(connection, dir, cluster);
+    if (err < 0 && cluster->member_count > 0)
+        cluster->members[0].error = doctor_text_of(
+            others[0] != '\0' ? cluster->dead_endpoint.text : "");
+    if (err == 0 || (cluster->member_count > 0 && !is_pinned))
+        return diagnose_and_print(cluster, options);
+    return explain_failure(connection, cluster, err, &msg);
 }
 
 int doctor_run(const struct options *options)

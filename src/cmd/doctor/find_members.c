@@ -35,7 +35,7 @@ static void read_standby_facts(struct collector *c, const char *url,
         DOCTOR_REPAIRING, DOCTOR_REJOINING, DOCTOR_STORE_DAMAGE};
     struct doctor_member found = {.endpoint = doctor_text_of(url)};
 
-    doctor_scrape(c->connection, NULL, &found);
+    (void)doctor_scrape(c->connection, NULL, &found);
     for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)
         if (found.facts[wanted[i]] > 0)
             member->facts[wanted[i]] = found.facts[wanted[i]];

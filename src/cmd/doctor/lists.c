@@ -36,7 +36,7 @@ static int read_progress_from_metrics(struct collector *c, struct probe *probe,
                                   .endpoint = doctor_text_of(probe->url)};
     double applied;
 
-    doctor_scrape(c->connection, c->metrics_urls, &found);
+    (void)doctor_scrape(c->connection, c->metrics_urls, &found);
     applied = found.facts[DOCTOR_APPLIED];
     if (!doctor_details_are_own(&found) || !(applied >= 0 && applied < 0x1p63))
         return err_set(&probe->msg, ERR_LEARNER,

@@ -1,6 +1,7 @@
 /* Sends the gRPC requests of "chorad doctor". */
 #include "probe.h"
 
+#include "chorad/admin.h"
 #include "rpc_auth.pb-c.h"
 
 #define HASH_ATTEMPTS 3
@@ -31,6 +32,19 @@ int probe_status(struct collector *c, struct probe *probe)
     return 0;
 }
 
+/* The proxy passes each request to another member, so its responses describe none. */
+static int refuse_proxy(struct collector *c, struct probe *probe)
+{
+    const Etcdserverpb__MemberListResponse *list = NULL;
+
+    if (probe_members(c, probe, &list) < 0 || !admin_is_proxy_list(list))
+        return 0;
+    probe->proxied = probe->status;
+    probe->status = NULL;
+    return err_set(&probe->msg, ERR_UNSUPPORTED,
+                   "it is a gRPC proxy, which hides the members");
+}
+
 struct probe *probe_url(struct collector *c, const char *url)
 {
     struct probe *probe = c->probes;
@@ -49,6 +63,8 @@ struct probe *probe_url(struct collector *c, const char *url)
     probe->err = client_open(&probe->config, &probe->client, &probe->msg);
     if (probe->err == 0)
         probe->err = probe_status(c, probe);
+    if (probe->err == 0)
+        probe->err = refuse_proxy(c, probe);
     return probe;
 }
 

@@ -16,6 +16,8 @@ struct probe {
     const Etcdserverpb__StatusResponse *status; /* NULL: it failed */
     int err;
     struct errmsg msg;
+    /* Set instead of `status` if the URL is etcd's gRPC proxy. It comes from any member. */
+    const Etcdserverpb__StatusResponse *proxied;
     struct doctor_member *member; /* whose facts it has supplied */
     /* Whose own list is read through it: `member`, or a learner that refuses the login. */
     struct doctor_member *sampled;
@@ -58,6 +60,9 @@ struct doctor_text probe_failure(const struct probe *probe);
 /* The list is in the collector's arena. An error is described in probe->msg. */
 int probe_members(struct collector *c, struct probe *probe,
                   const Etcdserverpb__MemberListResponse **list);
+
+/* Fails with ERR_CLUSTER_ID_MISMATCH if the first `count` probes reach more than one cluster. */
+int probe_one_cluster(struct collector *c, size_t count, struct errmsg *msg);
 
 /* Adds the members of the probe's list to the cluster, and makes it the first probe. */
 int probe_first_list(struct collector *c, struct probe *first);

@@ -73,17 +73,33 @@ static void take_scrape(struct doctor_member *member,
     member->clock_max_s = (double)result->date_s + 1 - sent_s;
 }
 
+/* A load balancer may pass the request to another member. */
+static bool has_other_members_details(const struct doctor_member *member)
+{
+    uint64_t id = doctor_id_in_details(member->details.text);
+
+    return id != 0 && member->id != 0 && id != member->id;
+}
+
 static int scrape_url(const struct tool_connection *connection, const char *url,
                       struct doctor_member *member, struct errmsg *msg)
 {
     double sent_s = (double)clock_wall_ns() / NS_PER_S;
+    struct doctor_member found = *member;
     struct http_get_result result;
     int err = get_from_member(connection, url, "/metrics", true, &result, msg);
 
     if (err == 0 && result.status != 200)
         err = err_set(msg, ERR_IO, "HTTP status %ld", result.status);
     if (err == 0)
-        take_scrape(member, &result, sent_s);
+        take_scrape(&found, &result, sent_s);
+    if (err == 0 && has_other_members_details(&found))
+        err = err_set(msg, ERR_MEMBER_NOT_FOUND,
+                      "another member serves /metrics at %s; pass each "
+                      "member's own URL in --endpoints",
+                      url);
+    if (err == 0)
+        *member = found;
     buf_close(&result.body);
     return err;
 }
@@ -110,18 +126,20 @@ static bool scrape_one_of(const struct tool_connection *connection,
     return found;
 }
 
-void doctor_scrape(const struct tool_connection *connection,
-                   const char *metrics_urls, struct doctor_member *member)
+int doctor_scrape(const struct tool_connection *connection,
+                  const char *metrics_urls, struct doctor_member *member)
 {
     struct errmsg msg = {""};
     int err = scrape_url(connection, member->endpoint.text, member, &msg);
 
     if (err == 0 || scrape_one_of(connection, metrics_urls, member))
-        return;
-    (void)err_wrap(&msg, err,
-                   "cannot read /metrics (if another port serves it, pass "
-                   "--metrics-urls)");
+        return 0;
+    if (err != ERR_MEMBER_NOT_FOUND)
+        (void)err_wrap(&msg, err,
+                       "cannot read /metrics (if another port serves it, pass "
+                       "--metrics-urls)");
     member->error = doctor_text_of(msg.text);
+    return err;
 }
 
 int doctor_get_page(const struct tool_connection *connection, const char *url,

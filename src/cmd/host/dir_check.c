@@ -112,8 +112,8 @@ static void warn_of_lost_revocations(struct bytes recorded,
     while (managed_next_revocation(&recorded, &old))
         if (find_revocation_in(current, old.user) < old.number)
             log_warn(
-                "the cluster has lost a revocation, by a restore or a deleted "
-                "role",
+                "the cluster has lost a revocation, by a restore, a recovery "
+                "or a deleted role",
                 LOG_BYTES("user-name", old.user.data, old.user.len),
                 LOG_STR(
                     "remedy",

@@ -87,4 +87,8 @@ struct tls_list host_names_collect(const struct config *config);
  * from which tokens and commands take it. Logs the result. */
 void host_names_follow(const struct config *config, struct managed_host *host);
 
+/* ---- compared_settings.c ---- */
+
+void host_export_settings(const struct config *config);
+
 #endif

@@ -49,11 +49,14 @@ static void collect_s3_settings(const struct config_backup *backup,
 }
 
 /* By default, "cluster init" and "join" write one metrics URL, on a loopback
- * address. */
-static bool is_default_metrics(const struct config *config, const char *name)
+ * address, and put the audit log into the data directory. */
+static bool is_setup_default(const struct config *config, const char *name)
 {
     const struct url_list *urls = &config->listen_metrics_urls;
 
+    if (strcmp(name, "audit-log") == 0)
+        return strcmp(config->audit_log,
+                      data_path(config->data_dir, DATA_AUDIT).text) == 0;
     return strcmp(name, "listen-metrics-urls") == 0 && urls->n == 1 &&
            managed_is_loopback(urls->items[0].host);
 }
@@ -68,7 +71,7 @@ struct managed_settings join_settings_collect(const struct config *config)
     for (size_t i = 0; (name = config_flag_name(i, &form)) != NULL; i++) {
         char *value = config_flag_text(config, name);
 
-        if (config_is_set(config, name) && !is_default_metrics(config, name))
+        if (config_is_set(config, name) && !is_setup_default(config, name))
             collect_setting(&out, name, value,
                             config_flag_scope(name) != CONFIG_SCOPE_HOST);
         free(value);

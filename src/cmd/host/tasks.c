@@ -19,19 +19,32 @@
 
 /* ---- the tick ---- */
 
+static void add_endpoints(struct buf *out, const struct cluster_member *member)
+{
+    for (char **url = member->client_urls; !member->is_learner && *url != NULL;
+         url++)
+        buf_printf(out, "%s,", *url);
+}
+
 static void view_membership(struct node *node, struct membership_view *view)
 {
     uint64_t self = node_status(node).member_id;
+    uint64_t leader = node_status(node).leader;
     size_t count;
     const struct cluster_member *all =
         cluster_members(node_cluster(node), &count);
 
+    /* The client prefers the first endpoint. Only the leader can promote this member,
+     * because a follower cannot forward the user of a certificate. */
+    for (const struct cluster_member *m = all; m < all + count; m++)
+        if (m->id == leader)
+            add_endpoints(&view->endpoints, m);
     for (const struct cluster_member *m = all; m < all + count; m++) {
         for (char **url = m->peer_urls; m->id != self && *url != NULL; url++)
             buf_printf(&view->peers, "%s%" PRIx64 "=%s",
                        view->peers.len > 0 ? "," : "", m->id, *url);
-        for (char **url = m->client_urls; !m->is_learner && *url != NULL; url++)
-            buf_printf(&view->endpoints, "%s,", *url);
+        if (m->id != leader)
+            add_endpoints(&view->endpoints, m);
     }
     buf_append(&view->peers, "", 1);
     buf_append(&view->endpoints, "", 1);
@@ -140,6 +153,7 @@ int host_tasks_open(const struct config *config, struct metric *restart_fails,
     (*out)->names = host_names_collect(config);
     host_names_follow(config, &(*out)->host);
     open_managed_metrics(*out);
+    host_export_settings(config);
     host_renew_certificates(*out);
     return 0;
 }

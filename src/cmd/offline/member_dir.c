@@ -83,11 +83,13 @@ void place_close(struct place *place)
 
 /* ---- new data directories ---- */
 
-/* lost+found is allowed, because the directory may be a mount point. */
+/* lost+found is allowed, because the directory may be a mount point. The audit log stays,
+ * because it explains the accident that the restore repairs. */
 static bool is_foreign_file(const char *name)
 {
     return strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
-           strcmp(name, DATA_NEW) != 0 && strcmp(name, "lost+found") != 0;
+           strcmp(name, DATA_NEW) != 0 && strcmp(name, DATA_AUDIT) != 0 &&
+           strcmp(name, "lost+found") != 0;
 }
 
 /* New data is never mixed with existing files, not even with an empty one. */

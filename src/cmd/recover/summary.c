@@ -54,12 +54,14 @@ static void print_possible_loss(FILE *out, const struct recovery_plan *plan)
 {
     const struct recovery_report *chosen = &plan->reports[plan->chosen];
 
-    (void)fprintf(out,
-                  "MAY BE LOST: any write that the cluster acknowledged after "
-                  "index %" PRIu64 " (revision %" PRIu64 ")\n"
-                  "and that is not among the kept entries.\n"
-                  "Only these members can have such writes:\n",
-                  chosen->commit, chosen->revision);
+    (void)fprintf(
+        out,
+        "MAY BE LOST: any write that the cluster acknowledged after "
+        "index %" PRIu64 " (revision %" PRIu64 ")\n"
+        "and that is not among the kept entries.\n"
+        "That includes revocations, and changes of users, roles and limits.\n"
+        "Only these members can have such writes:\n",
+        chosen->commit, chosen->revision);
     for (size_t i = 0; i < chosen->member_count; i++) {
         if (recovery_has_log(plan, chosen->members[i].id))
             continue;

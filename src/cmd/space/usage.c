@@ -33,15 +33,15 @@ static int space_ask_usage(struct admin *admin, struct bytes prefix,
         return err_set(
             msg, err,
             "every endpoint that responded is etcd, its gRPC proxy, or chorad "
-            "0.3.0 "
-            "or older; start a newer member, or pass one in --endpoints");
+            "0.3.0 or older; start a newer member, or pass one in --endpoints");
     if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
         return err_wrap(msg, err,
                         "the command needs a user that may read the whole "
                         "prefix");
     if (err == ERR_DEADLINE || err == ERR_TIMEOUT)
-        return err_wrap(
-            msg, err, "the cluster may have no quorum; run \"chorad doctor\"");
+        return err_wrap(msg, err,
+                        "the member may be down, or the cluster may have no "
+                        "quorum; run \"chorad doctor\"");
     if (err == 0 && !is_complete(*out))
         return err_set(msg, ERR_MALFORMED, "the response is incomplete");
     return err;

@@ -3,6 +3,7 @@
 
 #include "chorad/base/defaults.h"
 #include "chorad/base/log.h"
+#include "chorad/base/quote.h"
 #include "chorad/base/spelling.h"
 #include "chorad/config.h"
 #include "cmd/applications.h"
@@ -15,12 +16,13 @@
 #include "cmd/doctor.h"
 #include "cmd/export.h"
 #include "cmd/hashkv.h"
+#include "cmd/history.h"
 #include "cmd/recover.h"
 #include "cmd/snapshot.h"
 #include "cmd/space.h"
-#include "cmd/undo.h"
 
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -69,6 +71,29 @@ const struct command tool_commands[] = {
      "If the command is interrupted, run it again. Exit status: 0 success,\n"
      "1 failure, 3 the member was removed but had no registered certificate.",
      cluster_remove_run},
+    {"cluster set", "<flag>=<value>...", 0, SERVER_FLAGS_MAX, F_SET | F_SITE,
+     "change this host's settings, and restart its member",
+     "Takes the server's flags, as in quota-backend-bytes=8GiB. An empty "
+     "value\n"
+     "removes a setting. It checks the settings first, and restarts only if\n"
+     "the other voters keep a quorum. If the member does not become healthy,\n"
+     "it puts the old settings back. Run it on one host after another; it\n"
+     "names the hosts that still differ. Without systemd, it saves the\n"
+     "settings, and you restart the member. If the command is interrupted,\n"
+     "run it again.",
+     cluster_set_run},
+    {"cluster rotate-ca", "status|start|accept|switch|finish|cancel", 0, 1,
+     F_ROTATE | F_SITE, "replace the cluster's CAs, without a restart",
+     "  status   shows the stage of each host; this is the default\n"
+     "  start    creates new CAs on one host, and prints them with their keys\n"
+     "  accept   on each other host, reads that output from standard input\n"
+     "  switch   on each host, signs its certificates with the new CAs\n"
+     "  finish   on each host, removes the old CAs\n"
+     "  cancel   on each host, removes the new CAs; only before any switch\n"
+     "Before the switch, run \"chorad app renew\" for each application. The\n"
+     "command refuses a step that would lock out a member or an application.\n"
+     "If a step is interrupted, run it again.",
+     cluster_rotate_ca_run},
     {"cluster set-address", "<address>[,<name>...]", 1, 1, F_SITE,
      "move the member on this host to the host's new address",
      "Adds the address and the further names to the member's certificates,\n"
@@ -163,8 +188,8 @@ const struct command tool_commands[] = {
      backup_restore_run},
     {"backup prune", "", 0, 0,
      F_BACKUP | F_HISTORY | F_PRUNE | F_DRY_RUN | F_REPORT_OUT | F_PROGRESS,
-     "remove the expired objects of one history from a continuous backup",
-     "The leader does this for its own history. The newest base and the\n"
+     "remove the expired objects of one timeline from a continuous backup",
+     "The leader does this for its own timeline. The newest base and the\n"
      "newest verified base always stay, each with the log after it.",
      backup_prune_run},
     {"backup now", "", 0, 0,
@@ -211,7 +236,7 @@ const struct command tool_commands[] = {
      "choose the best log among the reports and state what may be lost",
      "Run it on any machine:\n"
      "  chorad recover plan m1.json m2.json > plan.json\n"
-     "Among sound logs of one history, it chooses by last term and then by\n"
+     "Among sound logs of one timeline, it chooses by last term and then by\n"
      "last index. The explanation goes to standard error.",
      recover_plan_run},
     {"recover apply", "[<plan>]", 0, 1,
@@ -220,11 +245,22 @@ const struct command tool_commands[] = {
      "Run it on the stopped member that the plan chose. If only one member\n"
      "survives, omit the plan. Without --confirm, it only shows what it\n"
      "would keep and what may be lost. With --confirm, the member's next\n"
-     "startup removes all other members and starts a new history, once.\n"
+     "startup removes all other members and starts a new timeline, once.\n"
      "If writes may be lost, it also increases the revision and compacts all\n"
      "earlier ones, which cancels old watches.\n"
      "It refuses a directory that has changed since it was inspected.",
      recover_apply_run},
+    {"history", "[<key>]", 0, 1,
+     F_CHANGES | F_REPORT_OUT | F_CONNECTION | F_OWN_MEMBER,
+     "show who has changed a key of a running cluster, and when",
+     "Searches the audit logs of all members (--audit-log), and the revisions\n"
+     "in the store. Without a key or --prefix, it also shows administration\n"
+     "and refused logins. It names the members and the periods whose records\n"
+     "are missing, and ends with the command that reverts the last delete.\n"
+     "With authentication, the user needs the root role. Log in with\n"
+     "--user NAME:PASSWORD, ETCDCTL_USER or a certificate. Unlike in other\n"
+     "commands, --user without a password does not prompt: it acts as --by.",
+     history_command_run},
     {"undo", "", 0, 0,
      F_UNDO | F_TARGET | F_BACKUP | F_HISTORY | F_DECRYPT | F_PROGRESS |
          F_REPORT_OUT | F_CONNECTION | F_OWN_MEMBER,
@@ -233,9 +269,10 @@ const struct command tool_commands[] = {
      "revert puts as well, add --until-revision or --overwrite. Without "
      "--yes,\n"
      "it only lists the changes. If it is interrupted, run it again.\n"
-     "A compacted revision and --to-time need --backup-url.\n"
+     "A compacted revision and --to-time need a continuous backup: this\n"
+     "host's, or --backup-url. \"chorad history\" finds the revision.\n"
      "Exit status: 0 success, 1 failure, 3 some keys were skipped.",
-     undo_command_run},
+     cluster_undo_run},
     {"doctor", "", 0, 0,
      F_DATA_DIR | F_WAL_DIR | F_REPORT_OUT | F_CONNECTION | F_OWN_MEMBER |
          F_DOCTOR,
@@ -246,7 +283,7 @@ const struct command tool_commands[] = {
      "3 warnings, 4 critical problems.",
      doctor_run},
     {"space limit", "<prefix> <size>|none", 2, 2, F_CONNECTION | F_OWN_MEMBER,
-     "limit the live and history bytes under a prefix",
+     "limit the bytes under a prefix, including its old revisions",
      "The size is a number of bytes, or has a unit, as in 100MB or 8GiB.\n"
      "A put that does not fit is refused, until a compaction frees space or\n"
      "the limit is raised. Reads, deletes and other prefixes continue. With\n"
@@ -416,6 +453,36 @@ static const char *argument_rule(const struct command *command)
                                   : "requires at least one argument";
 }
 
+/* An extra argument is usually the rest of a value whose quotes a shell has removed. */
+static int report_argument_count(const struct command *command,
+                                 const struct options *options)
+{
+    char *extra;
+
+    (void)fprintf(stderr, "Error: %s %s", command->name,
+                  argument_rule(command));
+    if (options->n_args < command->min_args) {
+        (void)fprintf(stderr, ": %s\n", command->args);
+        return EXIT_BAD_USAGE;
+    }
+    /* The arguments of "cluster join" may be parts of a token. */
+    if ((command->flags & F_JOIN) != 0) {
+        (void)fprintf(stderr, ", but got %d.\n", options->n_args);
+        return EXIT_BAD_USAGE;
+    }
+    extra = quote_shell_text(bytes_of_string(options->args[command->max_args]));
+    (void)fprintf(
+        stderr,
+        ", so %s is unexpected. A value with blanks needs quotes, "
+        "and a second pair of them after ssh.%s\n",
+        extra,
+        options->to_time != NULL
+            ? " A time needs none in the form 2026-01-31T12:00 or 15m."
+            : "");
+    free(extra);
+    return EXIT_BAD_USAGE;
+}
+
 static int run_command(const struct command *command, int argc, char *argv[])
 {
     int words = command_second_word(command) != NULL ? 2 : 1;
@@ -432,11 +499,8 @@ static int run_command(const struct command *command, int argc, char *argv[])
     /* Arguments are counted after --help is handled, because --help needs
      * none. */
     if (options.n_args < command->min_args ||
-        options.n_args > command->max_args) {
-        (void)fprintf(stderr, "Error: %s %s\n", command->name,
-                      argument_rule(command));
-        return EXIT_BAD_USAGE;
-    }
+        options.n_args > command->max_args)
+        return report_argument_count(command, &options);
     return config_in_image(environ) ? tool_run_in_image(command, options)
                                     : command->run(&options);
 }

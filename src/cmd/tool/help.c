@@ -5,6 +5,7 @@
 #include "chorad/base/spelling.h"
 #include "chorad/config.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -45,13 +46,53 @@ void help_print(FILE *out, const struct command *command)
             print_flag(out, &tool_flags[i]);
 }
 
+/* The groups of the program's help, in their order there. A command is in the last group
+ * whose pattern matches its name, so a new command of a family needs no entry. */
+static const struct {
+    const char *title;
+    const char *pattern;
+} help_groups[] = {
+    {"Examine a running cluster", "@(doctor|history|space*)"},
+    {"Set up and change a cluster", "cluster *"},
+    {"Manage applications and certificates", "@(app|certs)*"},
+    {"Back up and restore", "@(backup *|snapshot *|undo|cluster restore)"},
+    {"Work on a stopped member", "@(check|defrag|export|hashkv|recover *)"},
+    {"Other commands", NULL},
+    {"Internal commands of the Helm chart",
+     "cluster @(resize|check-upgrade|start|enable-auth)"},
+};
+
+#define HELP_GROUP_COUNT (sizeof(help_groups) / sizeof(help_groups[0]))
+
+static size_t find_help_group(const struct command *command)
+{
+    size_t other = 0;
+
+    for (size_t i = HELP_GROUP_COUNT; i-- > 0;)
+        if (help_groups[i].pattern == NULL)
+            other = i;
+        else if (fnmatch(help_groups[i].pattern, command->name, FNM_EXTMATCH) ==
+                 0)
+            return i;
+    return other;
+}
+
+/* packaging/manuals reads this layout. */
 void tool_print_help(FILE *out)
 {
+    (void)fputs("Usage: chorad <command> [flags]\n"
+                "\"chorad help <command>\" describes a command. Without a "
+                "command, chorad runs a\nmember, with the flags below.\n",
+                out);
+    for (size_t group = 0; group < HELP_GROUP_COUNT; group++) {
+        (void)fprintf(out, "\n%s:\n", help_groups[group].title);
+        for (size_t i = 0; i < tool_command_count; i++)
+            if (find_help_group(&tool_commands[i]) == group)
+                (void)fprintf(out, "  chorad %s\n    %s.\n",
+                              tool_commands[i].name, tool_commands[i].brief);
+    }
+    (void)fputc('\n', out);
     config_print_usage(out);
-    (void)fputs("\nCommands:\n", out);
-    for (size_t i = 0; i < tool_command_count; i++)
-        (void)fprintf(out, "  chorad %s\n    %s.\n", tool_commands[i].name,
-                      tool_commands[i].brief);
     config_print_help(out);
 }
 

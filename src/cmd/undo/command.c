@@ -25,10 +25,13 @@ static const char *find_undo_misuse(const struct options *options)
                "or --to-time";
     if (options->to_time != NULL && !location_is_given(&options->backup))
         return "--to-time needs the times in a continuous backup. Pass "
-               "--backup-url, or find the revision on the console's Changes "
-               "page and pass --to-revision";
+               "--backup-url, or find the revision with \"chorad history\" "
+               "and pass --to-revision";
     if (options->overwrite && options->until_revision != 0)
         return "--overwrite and --until-revision cannot be combined";
+    if (options->only_deletes && options->until_revision == 0)
+        return "--only-deletes needs --until-revision. Without either flag, "
+               "undo restores all missing keys";
     if (options->until_revision != 0 &&
         options->until_revision <= options->to_revision)
         return "--until-revision must be greater than --to-revision";
@@ -119,6 +122,28 @@ static void close_source(struct undo_source *source)
         source->close(source);
 }
 
+/* The usual remedy for a lack of space is a compaction, which would remove the old values. */
+static const char *undo_retry_advice(int err)
+{
+    if (err == ERR_SPACE_LIMIT)
+        return "Do not compact yet, because that discards the old values. "
+               "Raise the limit with \"chorad space limit\", and run the "
+               "command again.";
+    if (err == ERR_NO_SPACE)
+        return "Do not compact yet, because that discards the old values. "
+               "Raise the quota, disarm the alarm, and run the command again.";
+    return "It is safe to run the command again.";
+}
+
+/* The member's refusal ends with that remedy, after a semicolon. */
+static void drop_member_advice(struct errmsg *msg)
+{
+    char *advice = strrchr(msg->text, ';');
+
+    if (advice != NULL)
+        *advice = '\0';
+}
+
 static int execute_and_print(struct undo_command *command)
 {
     struct undo_result result;
@@ -130,15 +155,16 @@ static int execute_and_print(struct undo_command *command)
         command->printer.foreign_history = command->choice.location.history->id;
     undo_print_begin(&command->printer);
     err = undo_execute(&command->run, &result, &msg);
+    if (err == ERR_SPACE_LIMIT)
+        drop_member_advice(&msg);
     undo_print_end(&command->printer, &result, err < 0 ? &msg : NULL);
     if (fflush(stdout) != 0 && err == 0)
         err = err_set(&msg, ERR_IO, "cannot write to standard output");
     if (err < 0) {
         (void)tool_fail(&msg);
         if (command->run.apply)
-            (void)fputs("The undo may be incomplete. It is safe to run the "
-                        "command again.\n",
-                        stderr);
+            (void)fprintf(stderr, "The undo may be incomplete. %s\n",
+                          undo_retry_advice(err));
         return EXIT_FAILED;
     }
     return result.counts[UNDO_CHANGED_SINCE] + result.counts[UNDO_LEASE_GONE] +
@@ -155,6 +181,7 @@ static int undo_connected(const struct options *options,
         .cluster = cluster,
         .choice = {.options = options, .cluster = &command.cluster},
         .run = {.cluster = &command.cluster,
+                .only_deletes = options->only_deletes,
                 .apply = options->yes,
                 .report = undo_print_key,
                 .arg = &command.printer},

@@ -57,6 +57,8 @@ static int handle_key(struct merge *merge, struct bytes name,
                        "the keys at revision %" PRId64
                        " do not belong to this cluster's history",
                        run->target_revision);
+    if (run->only_deletes && !undo_was_deleted(key, run->until_revision))
+        return 0;
     if (change.action == UNDO_UNCHANGED) {
         if (key->current != NULL)
             merge->batch.result->counts[UNDO_UNCHANGED]++;

@@ -22,6 +22,13 @@ enum undo_action undo_plan(const struct undo_key *key, int64_t until_revision)
                                                      : UNDO_CHANGED_SINCE;
 }
 
+bool undo_was_deleted(const struct undo_key *key, int64_t until_revision)
+{
+    return key->target != NULL && key->until == NULL &&
+           (key->current == NULL ||
+            key->current->mod_revision > until_revision);
+}
+
 bool undo_is_consistent(const struct undo_key *key, int64_t target_revision)
 {
     if (key->current == NULL || key->current->mod_revision > target_revision)

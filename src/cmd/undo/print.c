@@ -36,7 +36,6 @@ static void write_and_close(struct buf *out)
 void undo_print_begin(const struct undo_printer *printer)
 {
     const struct undo_run *run = printer->run;
-    const char *source = printer->from_backup ? "backup" : "history";
     struct buf out = {0};
 
     if (printer->json) {
@@ -47,7 +46,8 @@ void undo_print_begin(const struct undo_printer *printer)
         json_write_i64(&w, "to_revision", run->target_revision);
         json_write_i64(&w, "until_revision", run->until_revision);
         json_write_i64(&w, "start_revision", printer->start_revision);
-        json_write_string(&w, "source", source);
+        json_write_string(&w, "source",
+                          printer->from_backup ? "backup" : "history");
         if (printer->foreign_history != 0)
             json_write_hex(&w, "history", printer->foreign_history, 16);
         json_write_bool(&w, "applied", run->apply);
@@ -58,7 +58,9 @@ void undo_print_begin(const struct undo_printer *printer)
         buf_printf(&out,
                    " at revision %" PRId64
                    " (from the %s) with the current revision %" PRId64 ".\n",
-                   run->target_revision, source, printer->start_revision);
+                   run->target_revision,
+                   printer->from_backup ? "backup" : "store",
+                   printer->start_revision);
     }
     write_and_close(&out);
     /* The output is flushed now, because reversing a killed run requires the
@@ -160,6 +162,8 @@ static void append_advice(struct buf *out, const struct undo_printer *printer,
                         "with:\n");
         append_flags(out, run->cluster->prefix, run->target_revision,
                      run->until_revision);
+        if (run->only_deletes)
+            buf_printf(out, " --only-deletes");
         if (printer->foreign_history != 0)
             buf_printf(out, " --history %016" PRIx64, printer->foreign_history);
         buf_printf(out, " --yes\n");

@@ -121,11 +121,13 @@ int undo_backup_find_time(const struct backup_location *location,
     /* backup_plan's message is replaced, because it recommends a flag that only
      * a restore has. */
     if (err == ERR_CORRUPT && chain != NULL)
-        return err_set(msg, err,
-                       "that time is in a gap of the backup, which begins "
-                       "after revision %" PRIu64 " (%s). Use --to-revision",
-                       chain->end.revision,
-                       backup_time_text(chain->end.time_ms).text);
+        return err_set(
+            msg, err,
+            "that time is in a gap of the backup, which begins "
+            "after revision %" PRIu64
+            " (%s)%s. To name the target without a time, use --to-revision",
+            chain->end.revision, backup_time_text(chain->end.time_ms).text,
+            backup_gap_advice(backup_range_of(location->history, chain)));
     if (err < 0 || chain == NULL)
         return err;
     bounds.before = (struct backup_mark){chain->base.last, chain->base.revision,

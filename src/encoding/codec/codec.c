@@ -39,3 +39,16 @@ void codec_pack(struct buf *out, const ProtobufCMessage *message)
 
     out->len += protobuf_c_message_pack(message, at);
 }
+
+ProtobufCMessage *codec_copy(const ProtobufCMessage *message,
+                             struct arena *arena)
+{
+    struct buf packed = {0};
+    ProtobufCMessage *copy;
+
+    codec_pack(&packed, message);
+    copy = codec_unpack(message->descriptor, arena,
+                        bytes_of(packed.data, packed.len));
+    buf_close(&packed);
+    return copy;
+}

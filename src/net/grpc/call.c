@@ -275,6 +275,8 @@ void rpc_call_cancel(struct call *call)
  * may still be using the call, and must respond to it. */
 void rpc_call_closed(struct call *call, bool clean)
 {
+    /* The logs still need the client's address. */
+    (void)rpc_peer(&call->pub);
     call->transport = &transport_gone;
     if (call->pub.method->kind != RPC_UNARY) {
         stream_closed(call, clean);

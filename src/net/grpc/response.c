@@ -67,6 +67,8 @@ static void reply_taken(struct call *call, struct buf taken,
         fail_too_long(call, len);
         return;
     }
+    call->pub.response = bytes_of(taken.data, taken.len);
+    call->pub.response_len = len;
     begin_response(call, GRPC_OK, NULL);
     counted_out(call, len);
     call->transport->send_taken(call, taken, source);
@@ -105,6 +107,8 @@ void rpc_reply_copy(struct rpc_call *pub, struct bytes message)
     struct call *call = call_of(pub);
 
     CHECK(pub->method->kind == RPC_UNARY);
+    pub->response = message;
+    pub->response_len = message.len;
     begin_response(call, GRPC_OK, NULL);
     counted_out(call, message.len);
     call->transport->send(call, &piece, 1, message.len);

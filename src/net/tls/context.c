@@ -67,7 +67,8 @@ static int load_crls(struct context *context, struct bytes in,
     err = pem_read_crls((struct pem_file){file, in}, context->crls, msg);
     if (err < 0)
         return err;
-    return crls_check(context->crls, context->authorities, file, msg);
+    crls_warn_of_signers(context->crls, context->authorities, file);
+    return 0;
 }
 
 /* ---- expiry times ---------------------------------------------------- */
@@ -102,6 +103,7 @@ static void note_certs(struct context *context, enum tls_file file,
 
 static void note_trust(struct context *context)
 {
+    trust_summarize(context);
     note_certs(context, TLS_CA, context->authorities);
     for (int i = 0; i < sk_X509_CRL_num(context->crls); i++)
         note_expiry(
@@ -316,6 +318,9 @@ static int load_files(struct context *context, const struct files *files,
     if (err == 0)
         err = load_crls(context, bytes_of(crl->data, crl->len), msg);
     note_trust(context);
+    if (err == 0 && own.cert != NULL)
+        context->cas =
+            bundle_find_cas(context->authorities, bundle_issuer_id(own.cert));
     if (err == 0 && own.cert != NULL)
         err = make_server_ctx(context, &own, msg);
     if (err == 0)

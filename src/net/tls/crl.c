@@ -1,6 +1,10 @@
 /* Verifies the signatures of CRLs and checks certificates against them. A CRL
  * whose next update is overdue stays in force: refusing every certificate
- * instead would turn a missed update into an outage. */
+ * instead would turn a missed update into an outage.
+ *
+ * A CRL that names a trusted CA stays in force even if another key has signed
+ * it, which is the case after that CA was replaced. Refusing the CRL would stop
+ * the member, and ignoring it could admit a revoked certificate. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -42,8 +46,8 @@ static enum found find_signer(X509_CRL *crl, STACK_OF(X509) * authorities)
     return found;
 }
 
-int crls_check(STACK_OF(X509_CRL) * crls, STACK_OF(X509) * authorities,
-               const char *file, struct errmsg *msg)
+void crls_warn_of_signers(STACK_OF(X509_CRL) * crls,
+                          STACK_OF(X509) * authorities, const char *file)
 {
     for (int i = 0; i < sk_X509_CRL_num(crls); i++) {
         X509_CRL *crl = sk_X509_CRL_value(crls, i);
@@ -55,27 +59,25 @@ int crls_check(STACK_OF(X509_CRL) * crls, STACK_OF(X509) * authorities,
         (void)X509_NAME_oneline(X509_CRL_get_issuer(crl), issuer,
                                 sizeof(issuer));
         if (found == FOUND_OTHER)
-            return err_set(
-                msg, ERR_INVALID,
-                "%s: the CRL of %s is not signed by the trusted CA of that "
-                "name; replace the CRL, or add its signer to the CA file",
-                file, issuer);
+            log_warn("CRL is not signed by the trusted CA of that name; its "
+                     "serial numbers are still refused",
+                     LOG_STR("path", file), LOG_STR("issuer", issuer),
+                     LOG_STR("remedy", "if the CA was replaced, remove the "
+                                       "CRL, or sign one with the new CA"));
         /* The issuer may be an intermediate CA that clients present. Without a
          * CA file there is nothing to compare with, so no warning is logged. */
-        if (sk_X509_num(authorities) > 0)
+        else if (sk_X509_num(authorities) > 0)
             log_warn("CRL issuer is not in the CA file; the CRL applies only "
                      "to chains that present this issuer",
                      LOG_STR("path", file), LOG_STR("issuer", issuer));
     }
-    return 0;
 }
 
 /* ---- in a handshake ------------------------------------------------------ */
 
-/* True if a validly signed `crl` lists `cert`. The signature is verified last,
- * because that is slow for a long list. Besides `issuer`, any trusted CA with
- * the issuer's name may sign the list (RFC 5280, 6.3.3): the CA may have a new
- * key, or `cert` may be a trusted intermediate, at which the chain ends. */
+/* True if `crl` lists `cert`, and either names a trusted CA or is signed by
+ * `issuer`, which may be an intermediate that only the chain has. Signatures are
+ * verified last, because that is slow for a long list. */
 static bool is_revoked(X509_CRL *crl, X509 *cert, const X509 *issuer,
                        STACK_OF(X509) * authorities)
 {
@@ -85,7 +87,7 @@ static bool is_revoked(X509_CRL *crl, X509 *cert, const X509 *issuer,
                          X509_get_issuer_name(cert)) == 0 &&
            X509_CRL_get0_by_cert(crl, &entry, cert) == 1 &&
            (is_signed_by(crl, issuer) ||
-            find_signer(crl, authorities) == FOUND_SIGNER);
+            find_signer(crl, authorities) != FOUND_NONE);
 }
 
 static int refuse_revoked(const X509 *cert, struct errmsg *msg)

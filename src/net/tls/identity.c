@@ -154,6 +154,7 @@ struct tls_identity *identity_new(X509 *cert)
     identity->validity =
         (struct tls_validity){time_from_asn1(X509_get0_notBefore(cert)),
                               time_from_asn1(X509_get0_notAfter(cert))};
+    identity->ca_id = bundle_issuer_id(cert);
     ERR_clear_error();
     if (good)
         return identity;

@@ -15,7 +15,10 @@
  * system_cas.c decides which files hold the system's CAs
  * ca_files.c  reads those files
  * ca_set.c    keeps their certificates
+ * ca_ids.c    finds which CA replaces which
+ * ca_bundle.c rearranges CAs and their keys for a rotation
  * crl.c       revocation lists
+ * trust.c     summarizes the CAs and revocations
  * identity.c  extracts the names in a certificate
  * names.c     matches those names
  * reason.c    translates OpenSSL's errors to etcd's messages
@@ -181,6 +184,9 @@ struct context {
     STACK_OF(X509_CRL) * crls;
     int64_t expires_s[TLS_FILES_N];
     int64_t lifetime_s[TLS_FILES_N];
+    struct tls_ca_ids cas;
+    struct tls_trust trusted;
+    struct tls_trust revoked;
     uint8_t trust_digest[DIGEST_BYTES];
     int64_t tickets_since_s; /* when the session ticket key was created */
 };
@@ -193,6 +199,11 @@ int context_new(const struct tls_settings *settings, const struct files *files,
 bool context_keeps_tickets(const struct context *context, int64_t now_s);
 struct context *context_ref(struct context *context);
 void context_unref(struct context *context);
+
+/* ---- trust.c ------------------------------------------------------------- */
+
+/* Sets `trusted` and `revoked` from the context's CAs and CRLs. */
+void trust_summarize(struct context *context);
 
 /* ---- tls.c --------------------------------------------------------------- */
 
@@ -266,11 +277,27 @@ struct chain_result {
 
 void chain_find(const struct chain_query *query, struct chain_result *result);
 
+/* ---- ca_ids.c ------------------------------------------------------------ */
+
+/* struct tls_ca_ids describes the IDs. */
+uint32_t bundle_ca_id(X509 *ca);
+uint32_t bundle_issuer_id(X509 *cert);
+/* Returns NULL if there is no such CA. */
+X509 *bundle_find_by_id(STACK_OF(X509) * bundle, uint32_t id);
+/* Finds the CAs of `bundle` that precede and follow the one with the ID `signer`. */
+struct tls_ca_ids bundle_find_cas(STACK_OF(X509) * bundle, uint32_t signer);
+
+/* ---- issue.c ------------------------------------------------------------- */
+
+/* These append PEM text. */
+void issue_append_cert(X509 *cert, struct buf *out);
+void issue_append_key(EVP_PKEY *key, struct buf *out);
+
 /* ---- crl.c --------------------------------------------------------------- */
 
-/* Verifies the signature of each CRL whose issuer is among `authorities`. */
-int crls_check(STACK_OF(X509_CRL) * crls, STACK_OF(X509) * authorities,
-               const char *file, struct errmsg *msg);
+/* Logs a warning for each CRL that none of `authorities` has signed. */
+void crls_warn_of_signers(STACK_OF(X509_CRL) * crls,
+                          STACK_OF(X509) * authorities, const char *file);
 /* ERR_INVALID: a certificate of the chain, which begins with the leaf, is
  * revoked. */
 int crls_check_chain(const struct context *context, STACK_OF(X509) * chain,

@@ -202,7 +202,7 @@ static void take_bio(BIO *bio, struct buf *out)
     BIO_free(bio);
 }
 
-static void append_cert(X509 *cert, struct buf *out)
+void issue_append_cert(X509 *cert, struct buf *out)
 {
     BIO *bio = BIO_new(BIO_s_mem());
 
@@ -210,7 +210,7 @@ static void append_cert(X509 *cert, struct buf *out)
     take_bio(bio, out);
 }
 
-static void pair_to_pem(X509 *cert, EVP_PKEY *key, struct tls_pair *out)
+void issue_append_key(EVP_PKEY *key, struct buf *out)
 {
     BIO *key_bio = BIO_new(BIO_s_secmem());
 
@@ -218,8 +218,7 @@ static void pair_to_pem(X509 *cert, EVP_PKEY *key, struct tls_pair *out)
     /* Write the key as PKCS #8, the form that Java's standard library reads. */
     CHECK(PEM_write_bio_PKCS8PrivateKey(key_bio, key, NULL, NULL, 0, NULL,
                                         NULL) == 1);
-    append_cert(cert, &out->cert);
-    take_bio(key_bio, &out->key);
+    take_bio(key_bio, out);
 }
 
 /* Returns the digest to sign with: SHA-512 for P-521, SHA-384 for P-384, NULL
@@ -270,8 +269,10 @@ int issue_on_curve(const struct tls_request *request, const struct tls_pair *ca,
         err = fill_cert(cert, key, request, ca != NULL ? &issuer : NULL, msg);
     if (err == 0)
         err = sign_cert(cert, signer, msg);
-    if (err == 0)
-        pair_to_pem(cert, key, out);
+    if (err == 0) {
+        issue_append_cert(cert, &out->cert);
+        issue_append_key(key, &out->key);
+    }
     pair_close(&issuer);
     X509_free(cert);
     EVP_PKEY_free(key);
@@ -408,7 +409,7 @@ int tls_renew(struct bytes cert, const struct tls_pair *ca,
         err = sign_cert(copy, issuer.key, msg);
     }
     if (err == 0)
-        append_cert(copy, out);
+        issue_append_cert(copy, out);
     pair_close(&issuer);
     X509_free(copy);
     return err;
@@ -447,7 +448,7 @@ bool tls_extend_bundle(struct buf *bundle, struct bytes cas)
         }
         if (bundle->data[bundle->len - 1] != '\n')
             buf_append(bundle, "\n", 1);
-        append_cert(cert, bundle);
+        issue_append_cert(cert, bundle);
     }
     sk_X509_pop_free(present, X509_free);
     sk_X509_pop_free(wanted, X509_free);

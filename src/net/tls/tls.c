@@ -89,6 +89,25 @@ int64_t tls_lifetime_s(struct tls *tls, enum tls_file file)
     return lifetime_s;
 }
 
+struct tls_ca_ids tls_loaded_cas(struct tls *tls)
+{
+    struct context *context = tls_context(tls);
+    struct tls_ca_ids cas = context->cas;
+
+    context_unref(context);
+    return cas;
+}
+
+struct tls_trust tls_trust_of(struct tls *tls, enum tls_file file)
+{
+    struct context *context = tls_context(tls);
+    struct tls_trust trust =
+        file == TLS_CA ? context->trusted : context->revoked;
+
+    context_unref(context);
+    return trust;
+}
+
 /* ---- replacement --------------------------------------------------------- */
 
 /* Returns `err` once, when a second reload finds the same unusable content, and

@@ -52,29 +52,16 @@ static bool put_leader_response(struct members *members,
     return true;
 }
 
-/* Only the sender checks the client's permission, so the sender must be a
- * member. It shows that by knowing this member's directory id. */
-static bool is_sent_by_member(const struct members *members, struct bytes body)
-{
-    uint64_t self = members->domain->member_id;
-    uint64_t directory =
-        identity_directory(standing_identity(members->standing), self);
-    struct identity sender;
-
-    return body.len > WANTED_SIZE && directory != 0 &&
-           identity_parse(
-               bytes_of(body.data + WANTED_SIZE, body.len - WANTED_SIZE),
-               &sender) == 0 &&
-           identity_directory(&sender, self) == directory;
-}
-
 void backup_request_serve(struct members *members, struct uploader *uploader,
                           struct peers_request *request, struct bytes body)
 {
     struct buf out = {0};
     unsigned status = 200;
 
-    if (!is_sent_by_member(members, body))
+    if (body.len <= WANTED_SIZE ||
+        !standing_is_members_identity(
+            members->standing,
+            bytes_of(body.data + WANTED_SIZE, body.len - WANTED_SIZE)))
         status = 403;
     else if (!put_leader_response(
                  members, uploader,

@@ -67,6 +67,7 @@ void domain_init(struct domain *domain, const struct node_config *config,
         .defrag_threshold_mib = config->defrag_threshold_mib,
         .min_ttl_s = min_ttl_s(config),
         .lease_checkpoint = config->lease_checkpoint,
+        .slow_apply_ns = config->warn_apply_ns,
         .lease_checkpoint_persist = config->lease_checkpoint_persist,
         .bcrypt_cost = config->bcrypt_cost,
     };

@@ -46,11 +46,13 @@ static void revoke_expired(struct leases *leases);
 static void on_revoked(struct node_request *request)
 {
     struct revocation *revocation =
-        container_of(internal_request_done(request), struct revocation, own);
+        container_of(request, struct revocation, own.request);
     struct leases *leases = revocation->leases;
     bool is_current = request->only_term == leases->revoking_term;
     int err = request->err;
 
+    auditor_record_expiry(leases->auditor, request);
+    (void)internal_request_done(request);
     free(revocation);
     if (!is_current)
         return;

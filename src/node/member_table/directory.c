@@ -58,18 +58,9 @@ static int take_snap_evidence(const struct raft_snapshot *snapshot,
                               struct table_evidence *evidence,
                               struct errmsg *msg)
 {
-    bool has_keys;
-    int err = cluster_read_v2_store(evidence->v2, snap_v2_store(snapshot),
-                                    &has_keys, msg);
-
     evidence->conf = raft_conf_state_copy(&snapshot->conf_state);
-    /* Refuse to start rather than lose these keys. */
-    if (has_keys)
-        return err_set(
-            msg, ERR_UNSUPPORTED,
-            "the data contains keys of etcd's v2 API, which chorad does not "
-            "support: remove or migrate them with etcd first");
-    return err;
+    return cluster_read_v2_store(evidence->v2, snap_v2_store(snapshot),
+                                 &evidence->has_v2_keys, msg);
 }
 
 static int read_snap_file(const char *dir, struct wal_position name,
@@ -139,6 +130,16 @@ static int gather_from(const struct member_table_directory *d,
                              evidence, msg);
     if (err == 0)
         err = replay_after(d, start, evidence, msg);
+    /* Refuse to start rather than lose these keys. */
+    if (evidence->has_v2_keys)
+        err = err_set(
+            msg, ERR_UNSUPPORTED,
+            "the data contains keys or recent writes of etcd's v2 API, which "
+            "chorad does not support. etcd's files are unchanged. Start etcd "
+            "again, and migrate or delete all v2 keys and directories. Then "
+            "restart etcd with --snapshot-count=1 and write two v3 keys, so "
+            "that it saves a snapshot without them. See \"If etcd has v2 "
+            "keys\" in the manual");
     if (err < 0)
         table_evidence_close(evidence);
     return err;

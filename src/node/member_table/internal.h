@@ -15,6 +15,8 @@
 struct table_evidence {
     /* The v2 store's table at the database's index; NULL: there is none. */
     struct cluster *v2;
+    /* The v2 store has clients' keys, or a later entry of the WAL writes one. */
+    bool has_v2_keys;
     /* At the snapshot's index. Without voters, it is unknown or precedes the founding. */
     struct raft_conf_state conf;
     /* The members that entries have added, promoted or removed since, or tried to. */
@@ -46,7 +48,8 @@ int table_check_exact(const struct cluster *cluster,
  * one. ERR_CORRUPT. */
 int table_replay_entry(struct table_evidence *evidence,
                        const struct raft_entry *entry);
-/* Does that for the entries of `log` up to `index`. */
+/* Does that for the entries of `log` up to `index`. With `v2`, the later entries can
+ * also set `has_v2_keys`. */
 int table_replay(struct table_evidence *evidence,
                  const struct wal_contents *log, uint64_t index,
                  struct errmsg *msg);

@@ -123,6 +123,10 @@ static int visit_table_entry(void *arg, const struct raft_entry *entry,
 {
     const struct table_visit *visit = arg;
 
+    /* etcd 3.4 does not save its applied index after a v2 request. */
+    if (entry->type == RAFT_ENTRY_NORMAL && entry->len > 0 &&
+        cluster_v2_read(bytes_of(entry->data, entry->len)).writes_key)
+        visit->evidence->has_v2_keys = true;
     if (entry->index <= visit->last &&
         table_replay_entry(visit->evidence, entry) < 0)
         return err_set(msg, ERR_CORRUPT, "failed to decode WAL entry %" PRIu64,

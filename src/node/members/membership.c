@@ -4,6 +4,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/log_rate.h"
 #include "chorad/base/units.h"
 #include <stdlib.h>
 #include <string.h>
@@ -34,8 +35,7 @@ static size_t healthy_voters(const struct members *members)
         members->engine, now_ns > HEALTHY_NS ? now_ns - HEALTHY_NS : 0, true);
 }
 
-static int may_add(const struct members *members,
-                   const struct cluster_member *member)
+static int may_add(struct members *members, const struct cluster_member *member)
 {
     size_t voters = voters_of_cluster(members);
 
@@ -46,10 +46,13 @@ static int may_add(const struct members *members,
     /* The new member counts as unreachable. A cluster with one voter is exempt,
      * because it could otherwise never grow. */
     if (voters != 1 && healthy_voters(members) < (voters + 1) / 2 + 1) {
-        log_warn("rejecting member add request; local member has not been "
-                 "connected to majority peers, reconfigure breaks active "
-                 "quorum",
-                 LOG_HEX("local-member-id", members->domain->member_id));
+        /* A host that joins right after another repeats its request for HEALTHY_NS. */
+        if (log_rate_is_due(&members->refusal_log_ns, clock_mono_ns(),
+                            HEALTHY_NS))
+            log_warn("rejecting member add request; local member has not been "
+                     "connected to majority peers, reconfigure breaks active "
+                     "quorum",
+                     LOG_HEX("local-member-id", members->domain->member_id));
         return ERR_UNHEALTHY;
     }
     return 0;

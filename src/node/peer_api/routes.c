@@ -148,6 +148,15 @@ static void on_backup(void *arg, struct peers_request *request,
         backup_request_serve(api->members, api->uploader, request, query->body);
 }
 
+static void on_audit(void *arg, struct peers_request *request,
+                     const struct peers_query *query)
+{
+    const struct peer_api *api = arg;
+
+    if (route_method(request, query, "POST"))
+        auditor_serve_search(api->auditor, request, query->body);
+}
+
 /* ---- /members/promote/<id> ---- */
 
 struct promotion {
@@ -287,6 +296,7 @@ const struct peers_route peer_api_routes[] = {
     {STANDING_DIALED_PATH, on_dialed_by_peer},
     {REPAIR_PATH, on_repair},
     {BACKUP_REQUEST_PATH, on_backup},
+    {AUDIT_SEARCH_PATH, on_audit},
     {TOKENS_PATH, route_tokens},
     {"/chorad/defragment", route_defragment},
     {"/chorad/lead/", route_lead},

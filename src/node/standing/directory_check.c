@@ -41,6 +41,17 @@ static bool refresh_identity(struct standing *standing)
     return changed;
 }
 
+bool standing_is_members_identity(const struct standing *standing,
+                                  struct bytes text)
+{
+    uint64_t self = standing->domain->member_id;
+    uint64_t directory = identity_directory(standing_identity(standing), self);
+    struct identity sender;
+
+    return directory != 0 && identity_parse(text, &sender) == 0 &&
+           identity_directory(&sender, self) == directory;
+}
+
 void standing_publish_identity(struct standing *standing)
 {
     struct buf text = {0};

@@ -10,6 +10,7 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 #include "chorad/data_dir.h"
@@ -32,12 +33,24 @@ static uint64_t known_term(const struct boot *boot)
     return source > own && source < FIRST_TERM_MAX ? source : own;
 }
 
+/* A recovery begins a history in the next term. The files still show that after a restart before
+ * the first election, which an increase of the revision always causes. */
+static bool recovery_lacks_election(const struct boot *boot)
+{
+    const struct startup *startup = boot->startup;
+
+    return standing_identity(startup->standing)->history_term >
+               boot->log.hard_state.term &&
+           file_exists(
+               data_path(startup->config->data_dir, DATA_RECOVERY_DONE).text);
+}
+
 uint64_t boot_first_term(const struct boot *boot, enum startup_action action)
 {
     uint64_t now = clock_wall_ns() / NS_PER_TERM;
     uint64_t known;
 
-    if (action != ACTION_FORCE && action != ACTION_RECOVER &&
+    if (action != ACTION_FORCE && !recovery_lacks_election(boot) &&
         !boot_wal_is_restored(boot))
         return 0;
     known = known_term(boot);

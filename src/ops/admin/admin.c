@@ -141,6 +141,11 @@ int admin_change(struct admin *admin, const char *method,
     return err_wrap(msg, err, "%s", method);
 }
 
+bool admin_is_proxy_list(const Etcdserverpb__MemberListResponse *list)
+{
+    return list->n_members == 0 || list->members[0]->id == 0;
+}
+
 int admin_members(struct admin *admin,
                   const Etcdserverpb__MemberListResponse **out,
                   struct errmsg *msg)

@@ -131,8 +131,7 @@ int admin_check_feature(struct admin *admin, const char *feature,
 
     if (err < 0)
         return err;
-    /* etcd's gRPC proxy lists itself, without an ID, instead of the members. */
-    if (list->n_members == 0 || list->members[0]->id == 0)
+    if (admin_is_proxy_list(list))
         return err_set(msg, ERR_UNSUPPORTED,
                        "the endpoint is a gRPC proxy, which hides the members; "
                        "run the command again with a member in --endpoints");

@@ -37,12 +37,4 @@ struct removal_plan {
 int removal_plan(const struct removal_member *members, size_t count,
                  struct removal_plan *out, struct errmsg *msg);
 
-/* ---- removal_lock.c ---- */
-
-/* Excludes other removals in the whole cluster, for four call timeouts but at
- * most 60 s. Sets *until_ns to the earliest expiry, or to 0 if it holds no
- * lock. ERR_AGAIN: another removal holds it. */
-int removal_lock(struct admin *admin, uint64_t *until_ns, struct errmsg *msg);
-void removal_unlock(struct admin *admin, uint64_t until_ns);
-
 #endif

@@ -1,6 +1,6 @@
-/* Serializes removals, because two that are each safe can break the quorum together. The
- * lock is a lease with a fixed ID: it needs no permission on a key, works on etcd, and
- * expires if its holder is killed. */
+/* Serializes removals and restarts, because two that are each safe can break the quorum
+ * together. The lock is a lease with a fixed ID: it needs no permission on a key, works on
+ * etcd, and expires if its holder is killed. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -15,7 +15,8 @@
 #define LOCK_CALLS 4
 #define LOCK_TTL_MAX_S 60
 
-int removal_lock(struct admin *admin, uint64_t *until_ns, struct errmsg *msg)
+int admin_lock_voters(struct admin *admin, uint64_t *until_ns,
+                      struct errmsg *msg)
 {
     Etcdserverpb__LeaseGrantRequest request =
         ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
@@ -29,16 +30,17 @@ int removal_lock(struct admin *admin, uint64_t *until_ns, struct errmsg *msg)
     err = admin_change(admin, "Lease/LeaseGrant", &request.base, 0, msg);
     *until_ns = err == 0 ? start_ns + (uint64_t)request.ttl * NS_PER_S : 0;
     if (err == ERR_LEASE_EXISTS)
-        return err_set(msg, ERR_AGAIN,
-                       "another removal holds the lock (lease %" PRIx64
-                       "), for at most %d s",
-                       LOCK_LEASE_ID, LOCK_TTL_MAX_S);
+        return err_set(
+            msg, ERR_AGAIN,
+            "another removal or restart holds the lock (lease %" PRIx64
+            "), for at most %d s",
+            LOCK_LEASE_ID, LOCK_TTL_MAX_S);
     /* An alarm forbids new leases, and the removal may be the remedy for the alarm. The
      * removal then proceeds without the lock. */
     return err == ERR_NO_SPACE || err == ERR_CORRUPT_CLUSTER ? 0 : err;
 }
 
-void removal_unlock(struct admin *admin, uint64_t until_ns)
+void admin_unlock_voters(struct admin *admin, uint64_t until_ns)
 {
     Etcdserverpb__LeaseRevokeRequest request =
         ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;

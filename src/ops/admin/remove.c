@@ -165,7 +165,7 @@ static int execute_removal(const struct removal_run *run,
     run->removal->target = run->removal->list->members[plan->target];
     request.id = run->removal->target->id;
     if (err == 0)
-        err = removal_lock(run->admin, &locked_until_ns, msg);
+        err = admin_lock_voters(run->admin, &locked_until_ns, msg);
     if (err == 0 && plan->hands_over)
         err = hand_over_leadership(run, plan->successor, msg);
     /* This linearizable read also waits for a new leader's first commit. Before
@@ -175,7 +175,7 @@ static int execute_removal(const struct removal_run *run,
     if (err == 0)
         err = admin_change(run->admin, "Cluster/MemberRemove", &request.base,
                            ERR_MEMBER_NOT_FOUND, msg);
-    removal_unlock(run->admin, locked_until_ns);
+    admin_unlock_voters(run->admin, locked_until_ns);
     return err;
 }
 

@@ -11,6 +11,9 @@
 #define SEE_LEADER                                                             \
     "The leader's server log and the console give the reason. Check the "      \
     "location, its free space and its credentials."
+#define MOUNT_SHARE                                                            \
+    "Mount the backup's share on its host, writable for the service's user. "  \
+    "All hosts need the same directory and user ID."
 
 static bool takes_backups(const struct diagnosis *d,
                           const struct doctor_member *member)
@@ -72,24 +75,70 @@ static void check_backup_settings(struct diagnosis *d)
     }
 }
 
-/* Reports a leader whose backup is not ok. The failure counter covers the whole
- * time since startup, so it only chooses between the two findings. */
-static void check_backup_state(struct diagnosis *d)
+/* Returns a sentence that starts with a space, or "" if the directory is not known to be
+ * unusable. */
+static const char *describe_directory(struct diagnosis *d)
+{
+    const char *reason = diagnosis_problem(d, d->member, "backup-directory");
+
+    if (d->member->facts[DOCTOR_BACKUP_DIR_USABLE] != 0)
+        return "";
+    return diagnosis_format(
+        d, " The member cannot use its directory: %s.",
+        reason != NULL ? reason : "the file system does not respond");
+}
+
+static bool leads_a_backup(const struct diagnosis *d,
+                           const struct doctor_member *member)
+{
+    return takes_backups(d, member) && member->facts[DOCTOR_IS_LEADER] > 0 &&
+           member->facts[DOCTOR_BACKUP_OK] > 0;
+}
+
+/* Only a leader with a working backup at the same URL proves that the fault is this host's. */
+static void check_follower_location(struct diagnosis *d)
+{
+    member_set leaders = set_where(d, leads_a_backup);
+    const struct doctor_member *leader = set_take(d, &leaders);
+    const char *url = backup_url_of(d, d->member);
+
+    if (leader == NULL || d->member->facts[DOCTOR_IS_LEADER] > 0 ||
+        strcmp(url, backup_url_of(d, leader)) != 0)
+        return;
+    if (strncmp(url, "file:", strlen("file:")) != 0)
+        diagnosis_skip(d,
+                       "a member tests its access to S3 only while it leads");
+    else if (diagnosis_knows_recent(
+                 d, DOCTOR_BACKUP_DIR_USABLE,
+                 "whether a follower has the backup share") &&
+             d->member->facts[DOCTOR_BACKUP_DIR_USABLE] == 0)
+        report_backup(d, DOCTOR_WARNING,
+                      diagnosis_format(d,
+                                       "The backup at %s will not continue if "
+                                       "this member becomes the leader.%s",
+                                       url, describe_directory(d)),
+                      MOUNT_SHARE);
+}
+
+/* Reports a leader whose backup is not ok, and returns whether it is failing. The failure
+ * counter covers the whole time since startup, so it only chooses between the two findings. */
+static bool check_backup_state(struct diagnosis *d)
 {
     const double *facts = d->member->facts;
 
     if (!(facts[DOCTOR_IS_LEADER] > 0) ||
         !diagnosis_knows(d, DOCTOR_BACKUP_OK) || facts[DOCTOR_BACKUP_OK] > 0)
-        return;
+        return false;
     if (facts[DOCTOR_BACKUP_FAILURES] > 0)
-        report_backup(d, DOCTOR_CRITICAL,
-                      diagnosis_format(d,
-                                       "The backup at %s is failing, and %s.",
-                                       backup_url_of(d, d->member),
-                                       facts[DOCTOR_BACKUP_BASE] > 0
-                                           ? "may not be restorable"
-                                           : "no base is known"),
-                      SEE_LEADER);
+        report_backup(
+            d, DOCTOR_CRITICAL,
+            diagnosis_format(d, "The backup at %s is failing, and %s.%s",
+                             backup_url_of(d, d->member),
+                             facts[DOCTOR_BACKUP_BASE] > 0
+                                 ? "may not be restorable"
+                                 : "no base is known",
+                             describe_directory(d)),
+            facts[DOCTOR_BACKUP_DIR_USABLE] == 0 ? MOUNT_SHARE : SEE_LEADER);
     else
         report_backup(
             d, DOCTOR_WARNING,
@@ -99,9 +148,12 @@ static void check_backup_state(struct diagnosis *d)
                              backup_url_of(d, d->member)),
             "After a startup or an election, wait until it has checked the "
             "location or uploaded a base. If this lasts, read its server log.");
+    return facts[DOCTOR_BACKUP_FAILURES] > 0;
 }
 
-static void check_backup_age(struct diagnosis *d, member_set enabled)
+/* `is_explained` means that another finding gives the cause of a lag. */
+static void check_backup_age(struct diagnosis *d, member_set enabled,
+                             bool is_explained)
 {
     const struct doctor_member *member;
     const char *url = NULL;
@@ -118,23 +170,23 @@ static void check_backup_age(struct diagnosis *d, member_set enabled)
     }
     unverified_s =
         d->cluster->now_s - (verified_s > 0 ? verified_s : started_s);
-    if (lag_s > BACKUP_LAG_MAX_S)
+    if (lag_s > BACKUP_LAG_MAX_S && !is_explained)
         report_backup(
             d, DOCTOR_CRITICAL,
             diagnosis_format(
                 d, "The writes of the last %.0f s are not backed up.", lag_s),
             SEE_LEADER);
     if (url != NULL && unverified_s > BACKUP_UNVERIFIED_MAX_S)
-        report_backup(
-            d, DOCTOR_WARNING,
-            diagnosis_format(d,
-                             "The backup has not been verified for %.0f days.",
-                             unverified_s / DAY_S),
-            diagnosis_format(
-                d,
-                "Once a week, run \"chorad backup verify --backup-url %s\" on "
-                "a host with the credentials and keys.",
-                remedy_word(d, url)));
+        report_backup(d, DOCTOR_WARNING,
+                      diagnosis_format(
+                          d, "The backup has not been verified for %.0f days.",
+                          unverified_s / DAY_S),
+                      diagnosis_format(
+                          d,
+                          "Run \"chorad backup verify --backup-url %s\" on "
+                          "a host with the credentials and keys. With systemd, "
+                          "chorad-backup-verify.timer does that daily.",
+                          remedy_word(d, url)));
 }
 
 void rule_backup(struct diagnosis *d)
@@ -143,13 +195,15 @@ void rule_backup(struct diagnosis *d)
     member_set enabled = rest & set_where(d, takes_backups);
     member_set disabled = 0;
     member_set leaders = 0; /* among the disabled */
+    bool is_stopped = set_where(d, member_has_leader) == 0;
     struct finding finding = {DOCTOR_WARNING, NULL,
                               "Set the same --backup-url on every member.",
                               NULL};
 
     while ((d->member = set_take(d, &rest)) != NULL) {
         if (takes_backups(d, d->member)) {
-            check_backup_state(d);
+            is_stopped |= check_backup_state(d);
+            check_follower_location(d);
             check_backup_settings(d);
         } else if (diagnosis_knows(d, DOCTOR_BACKUP_ENABLED)) {
             disabled |= set_of(d, d->member);
@@ -157,7 +211,7 @@ void rule_backup(struct diagnosis *d)
                 leaders |= set_of(d, d->member);
         }
     }
-    check_backup_age(d, enabled);
+    check_backup_age(d, enabled, is_stopped || leaders != 0);
     if (disabled == 0)
         return;
     finding.problem = diagnosis_format(

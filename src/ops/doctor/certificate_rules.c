@@ -50,6 +50,7 @@ static const char *describe_expiry(struct diagnosis *d, const char *what,
         left_s < 0 ? " ago" : "");
 }
 
+/* Members share their CAs and CRLs, and have often got their certificates together. */
 static void report_expiry(struct diagnosis *d, const char *what,
                           struct expiry expiry, const char *remedy,
                           const char *command)

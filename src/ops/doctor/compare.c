@@ -73,24 +73,46 @@ static member_set compare_setting(struct diagnosis *d,
     return set;
 }
 
+/* Lists each value that the members in the set have, except that of the current member. */
+static const char *describe_others(struct diagnosis *d, member_set set,
+                                   const char *const flags[2])
+{
+    const struct doctor_member *other;
+    const char *text = "";
+
+    while ((other = set_take(d, &set)) != NULL) {
+        member_set agreeing = compare_setting(d, other, flags, true);
+
+        text = diagnosis_format(
+            d, "%s%s%s with %s", text, text[0] != '\0' ? ", and " : "",
+            set_names(d, agreeing), setting_text(d, other, flags));
+        set &= ~agreeing;
+    }
+    return text;
+}
+
 struct difference diagnosis_difference(struct diagnosis *d,
                                        const char *const flags[2])
 {
     member_set differing = compare_setting(d, d->member, flags, false);
-    size_t equal = set_count(compare_setting(d, d->member, flags, true));
-    size_t total = equal + set_count(differing);
-    const struct doctor_member *other;
-    member_set agreeing;
+    member_set all = differing | compare_setting(d, d->member, flags, true);
+    const struct doctor_member *most = NULL;
+    const struct doctor_member *member;
+    size_t agreeing = 0;
 
-    if (differing == 0 || 2 * equal > total)
+    for (member_set rest = all; (member = set_take(d, &rest)) != NULL;) {
+        size_t count = set_count(compare_setting(d, member, flags, true));
+
+        most = count > agreeing ? member : most;
+        agreeing = count > agreeing ? count : agreeing;
+    }
+    if (differing == 0 ||
+        (2 * agreeing > set_count(all) ? (differing & set_of(d, most)) == 0
+                                       : set_take(d, &all) != d->member))
         return (struct difference){NULL, NULL};
-    do {
-        other = set_take(d, &differing);
-        agreeing = compare_setting(d, other, flags, true);
-    } while (differing != 0 && 2 * set_count(agreeing) <= total);
     return (struct difference){
-        diagnosis_format(d, "It runs with %s, but %s with %s.",
+        diagnosis_format(d, "It runs with %s, but %s.",
                          setting_text(d, d->member, flags),
-                         set_names(d, agreeing), setting_text(d, other, flags)),
-        2 * set_count(agreeing) > d->cluster->member_count ? other : NULL};
+                         describe_others(d, differing, flags)),
+        2 * agreeing > d->cluster->member_count ? most : NULL};
 }

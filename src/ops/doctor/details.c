@@ -88,6 +88,9 @@ void doctor_add_detail(void *details, const struct metric_reading *reading)
     if (strcmp(reading->name, SETTING_METRIC) == 0)
         append_detail(details, "", label_value(labels, "flag=\""),
                       label_value(labels, "value=\""));
+    else if (strcmp(reading->name, PROBLEM_METRIC) == 0)
+        append_detail(details, "problem-", label_value(labels, "kind=\""),
+                      label_value(labels, "text=\""));
     else if (strcmp(reading->name, ID_METRIC) == 0)
         append_detail(details, "id-", label_value(labels, "server_id=\""),
                       none);
@@ -160,6 +163,14 @@ const char *diagnosis_setting(struct diagnosis *d,
     if (strcmp(flag, "quota-backend-bytes") == 0 && !isnan(quota))
         return diagnosis_format(d, "%.0f", quota > 0 ? quota : -1);
     return find_detail(&d->arena, member, flag);
+}
+
+const char *diagnosis_problem(struct diagnosis *d,
+                              const struct doctor_member *member,
+                              const char *kind)
+{
+    return find_detail(&d->arena, member,
+                       diagnosis_format(d, "problem-%s", kind));
 }
 
 bool diagnosis_setting_is(struct diagnosis *d,

@@ -215,7 +215,7 @@ void rule_file_system(struct diagnosis *d)
         return;
     }
     diagnosis_report(
-        d, remedy_change_settings(d, finding, set_of(d, d->member), NULL));
+        d, remedy_edit_settings(d, finding, set_of(d, d->member), NULL));
 }
 
 void rule_service(struct diagnosis *d)
@@ -238,30 +238,4 @@ void rule_service(struct diagnosis *d)
     else if (facts[DOCTOR_PACKAGED] > 0)
         (void)diagnosis_knows_recent(d, DOCTOR_SERVICE_DISABLED,
                                      "whether it starts at boot");
-}
-
-void rule_restart(struct diagnosis *d)
-{
-    static const struct {
-        enum doctor_fact fact;
-        const char *cause;
-        const char *remedy;
-    } causes[] = {{DOCTOR_BAD_TLS_FILES, "it cannot load its TLS files",
-                   "Its server log gives the reason after \"failed to reload "
-                   "certificates\". Correct the file, or its owner."},
-                  {DOCTOR_BAD_HOST_FILE,
-                   "it cannot read host.json in its cluster directory",
-                   "Its server log gives the reason after \"failed to read the "
-                   "host's file\". Put the file back, or correct its owner. If "
-                   "it is lost, replace the member."}};
-
-    for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++)
-        if (d->member->facts[causes[i].fact] > 0)
-            diagnosis_report(
-                d, (struct finding){
-                       DOCTOR_WARNING,
-                       diagnosis_format(
-                           d, "The member would not start again, because %s.",
-                           causes[i].cause),
-                       causes[i].remedy, NULL});
 }

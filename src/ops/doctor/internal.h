@@ -37,7 +37,8 @@ void diagnosis_open(struct diagnosis *d, const struct doctor_cluster *cluster);
 enum doctor_severity diagnosis_finish(struct diagnosis *d,
                                       struct json_object *out);
 
-/* These apply to the current check and member. */
+/* These apply to the current check and member. Give members with a common cause equal
+ * findings, which are then printed as one. */
 void diagnosis_report(struct diagnosis *d, struct finding finding);
 /* The check could not run this time, which makes the diagnosis incomplete. */
 void diagnosis_fail(struct diagnosis *d, const char *reason);
@@ -72,9 +73,15 @@ void doctor_add_exposure(struct doctor_member *member, const char *url,
 #define ID_METRIC "etcd_server_id"
 #define HOST_METRIC "chorad_managed_host_info"
 #define DUE_CERTIFICATE_METRIC "chorad_client_certificate_renew_within_seconds"
+#define PROBLEM_METRIC "chorad_problem_info"
 #define DETAIL_METRICS                                                         \
     SETTING_METRIC, ID_METRIC, ACTIVE_PEER_METRIC, HOST_METRIC,                \
-        DUE_CERTIFICATE_METRIC
+        DUE_CERTIFICATE_METRIC, PROBLEM_METRIC
+
+/* Returns the member's description of that kind of problem, or NULL. */
+const char *diagnosis_problem(struct diagnosis *d,
+                              const struct doctor_member *member,
+                              const char *kind);
 
 /* A user whose certificate is due for renewal. A member's details have a few of them. */
 #define DUE_CERTIFICATES_MAX 8
@@ -112,7 +119,8 @@ struct difference {
         *usual; /* has the value of a majority; may be NULL */
 };
 
-/* Compares one or two flags of the current member with those of the others. */
+/* Compares one or two flags of the current member with those of the others. If no value has a
+ * majority, only the first member that reports the flags gets a text. */
 struct difference diagnosis_difference(struct diagnosis *d,
                                        const char *const flags[2]);
 
@@ -156,6 +164,11 @@ bool member_responds(const struct diagnosis *d,
                      const struct doctor_member *member);
 bool member_has_leader(const struct diagnosis *d,
                        const struct doctor_member *member);
+/* It responds, but has no leader, and none of the members that have one can connect to it. */
+bool member_is_cut_off(const struct diagnosis *d,
+                       const struct doctor_member *member);
+bool member_never_started(const struct diagnosis *d,
+                          const struct doctor_member *member);
 /* It is repairing its store or rejoining. */
 bool member_recovers(const struct diagnosis *d,
                      const struct doctor_member *member);
@@ -241,9 +254,9 @@ const char *remedy_etcdctl(struct diagnosis *d, member_set set,
 /* Runs a script as root on the host of each member in turn. */
 const char *remedy_on_hosts(struct diagnosis *d, member_set set,
                             const char *script);
-/* Appends "ETCD_FLAG=value" to the script that remedy_change_settings takes. The first
- * script is "". Passes NULL on. */
-const char *remedy_add_setting(struct diagnosis *d, const char *script,
+/* Appends " flag=value" to the changes that remedy_change_settings takes. They begin as "".
+ * Passes NULL on. */
+const char *remedy_add_setting(struct diagnosis *d, const char *changes,
                                const char *flag, const char *value);
 
 /* Complete a finding whose remedy restarts these members. If that could cost the quorum,
@@ -251,9 +264,13 @@ const char *remedy_add_setting(struct diagnosis *d, const char *script,
  * restarts the members one at a time. */
 struct finding remedy_restart(struct diagnosis *d, struct finding finding,
                               member_set set, const char *script);
+/* This uses "chorad cluster set" if the hosts have it. */
 struct finding remedy_change_settings(struct diagnosis *d,
                                       struct finding finding, member_set set,
-                                      const char *script);
+                                      const char *changes);
+/* This edits the file, for the settings that "chorad cluster set" refuses. */
+struct finding remedy_edit_settings(struct diagnosis *d, struct finding finding,
+                                    member_set set, const char *changes);
 
 /* ---- managed_remedy.c ---- */
 
@@ -280,6 +297,9 @@ const char *remedy_how_to_replace(struct diagnosis *d,
 const char *remedy_how_to_restore(struct diagnosis *d);
 const char *remedy_how_to_move(struct diagnosis *d);
 const char *remedy_where_to_set(struct diagnosis *d, member_set set);
+const char *remedy_how_to_set(struct diagnosis *d, member_set set);
+/* Whether all members in the set that respond can run "chorad cluster set". */
+bool remedy_has_cluster_set(struct diagnosis *d, member_set set);
 
 #define HOW_TO_JOIN(name)                                                      \
     "\"chorad cluster invite " name " | ssh root@HOST chorad cluster join\""
@@ -293,6 +313,10 @@ void rule_members(struct diagnosis *d);
 void rule_quorum(struct diagnosis *d);
 void rule_tolerance(struct diagnosis *d);
 void rule_lag(struct diagnosis *d);
+
+/* no_leader.c */
+/* Reports that no member has a leader. Returns the absent members that the finding covers. */
+member_set report_no_leader(struct diagnosis *d, member_set stopped);
 
 /* url_rules.c */
 void rule_endpoints(struct diagnosis *d);
@@ -334,7 +358,17 @@ void rule_descriptors(struct diagnosis *d);
 void rule_memory(struct diagnosis *d);
 void rule_file_system(struct diagnosis *d);
 void rule_service(struct diagnosis *d);
+
+/* restart_rules.c */
 void rule_restart(struct diagnosis *d);
+void rule_settings_file(struct diagnosis *d);
+/* Whether the member has reported a reason why it would not start again. */
+bool member_would_not_start(const struct diagnosis *d,
+                            const struct doctor_member *member);
+
+/* trust_rules.c */
+void rule_cas(struct diagnosis *d);
+void rule_revocation_lists(struct diagnosis *d);
 
 /* settings_rules.c */
 void rule_versions(struct diagnosis *d);

@@ -4,6 +4,7 @@
 #include "chorad/base/defaults.h"
 
 #include <inttypes.h>
+#include <math.h>
 
 #define SYSTEM_ROOT "/etc/chorad"
 
@@ -154,4 +155,36 @@ const char *remedy_where_to_set(struct diagnosis *d, member_set set)
     return files[0] != '\0'
                ? diagnosis_format(d, " The settings are in %s.", files + 2)
                : "";
+}
+
+/* The release that has the command is the first to check its settings file. */
+bool remedy_has_cluster_set(struct diagnosis *d, member_set set)
+{
+    member_set rest = set & set_where(d, member_responds);
+    const struct doctor_member *member;
+    bool has_command = rest != 0;
+
+    while ((member = set_take(d, &rest)) != NULL)
+        has_command &= host_root(d, member) != NULL &&
+                       !isnan(member->facts[DOCTOR_SETTINGS_CHECKED]);
+    return has_command;
+}
+
+const char *remedy_how_to_set(struct diagnosis *d, member_set set)
+{
+    member_set rest = set & set_where(d, member_responds);
+    bool is_one = set_count(set) == 1;
+    const char *flag = "";
+    const char *root;
+
+    if (!remedy_has_cluster_set(d, set))
+        return remedy_where_to_set(d, set);
+    root = host_root(d, set_take(d, &rest));
+    if (root != NULL && strcmp(root, SYSTEM_ROOT) != 0)
+        flag = diagnosis_format(d, " --dir %s",
+                                is_one ? remedy_word(d, root) : "DIR");
+    return diagnosis_format(d,
+                            " To change a setting, run \"chorad cluster set "
+                            "FLAG=VALUE%s\" on one host at a time.",
+                            flag);
 }

@@ -2,24 +2,27 @@
 #include "internal.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 static size_t quorum_of(member_set voters)
 {
     return set_count(voters) / 2 + 1;
 }
 
-static bool has_never_started(const struct diagnosis *d,
-                              const struct doctor_member *member)
+/* Either side may have refused the other's certificate. */
+static bool has_untrusted_certificate(const struct doctor_member *member)
 {
-    (void)d;
-    return member->name.text[0] == '\0';
+    return strstr(member->error.text, "certificate verify failed") != NULL ||
+           strstr(member->error.text, "alert unknown ca") != NULL;
 }
 
-/* A member is known to be running if another member is connected to it. */
+/* A member is known to be running if it shows a certificate, or if another member is connected
+ * to it. */
 static bool seems_running(const struct diagnosis *d,
                           const struct doctor_member *member)
 {
-    bool running = member->reachable || member_recovers(d, member);
+    bool running = member->reachable || member_recovers(d, member) ||
+                   has_untrusted_certificate(member);
 
     for (size_t i = 0; i < d->cluster->member_count; i++)
         running |= doctor_is_connected(&d->cluster->members[i], member);
@@ -29,7 +32,7 @@ static bool seems_running(const struct diagnosis *d,
 static bool seems_stopped(const struct diagnosis *d,
                           const struct doctor_member *member)
 {
-    return !seems_running(d, member) && !has_never_started(d, member);
+    return !seems_running(d, member) && !member_never_started(d, member);
 }
 
 static const char *advise_on_lost_host(struct diagnosis *d)
@@ -42,6 +45,62 @@ static const char *advise_on_lost_host(struct diagnosis *d)
                             "If its host is lost, replace it, beginning with "
                             "\"etcdctl member remove %" PRIx64 "\".",
                             d->member->id);
+}
+
+static bool is_stopped_here(const struct diagnosis *d,
+                            const struct doctor_member *member)
+{
+    return member->is_local && d->cluster->host.is_stopped &&
+           !seems_running(d, member);
+}
+
+/* Starting it would not help. */
+static bool has_known_obstacle(const struct diagnosis *d,
+                               const struct doctor_member *member)
+{
+    return is_stopped_here(d, member) && d->cluster->host.obstacle != NULL;
+}
+
+/* Replaces what a finding guesses about an absent member with the facts from its host. */
+static struct finding describe_stopped_here(struct diagnosis *d,
+                                            struct finding finding)
+{
+    const struct doctor_host *host = &d->cluster->host;
+    member_set voters = set_where(d, member_votes);
+    const char *others =
+        diagnosis_format(d, "%zu of %zu voters respond, and the quorum is %zu.",
+                         set_count(voters & set_where(d, member_responds)),
+                         set_count(voters), quorum_of(voters));
+
+    if (set_where(d, member_responds) == 0) {
+        finding.severity = DOCTOR_CRITICAL;
+        others = diagnosis_format(d, "No other member could be examined (%s).",
+                                  d->member->error.text);
+        if (d->member->error.text[0] == '\0')
+            others = "It has no known peers.";
+    } else if (d->cluster->members_unknown) {
+        others = "The others do not serve their member list.";
+    }
+    finding.problem =
+        diagnosis_format(d, "The member of this host is not running. %s%s%s",
+                         host->obstacle != NULL ? host->obstacle : "",
+                         host->obstacle != NULL ? " " : "", others);
+    finding.remedy = host->remedy;
+    finding.command = host->command;
+    return finding;
+}
+
+static void report_removed_host(struct diagnosis *d)
+{
+    diagnosis_report(
+        d, (struct finding){
+               DOCTOR_WARNING,
+               "The member of this host is not running, and the cluster no "
+               "longer lists it.",
+               "If the host is retired, erase its cluster directory, which has "
+               "the CA keys. Otherwise erase its member, and run " HOW_TO_JOIN(
+                   "NAME") " on a voter.",
+               NULL});
 }
 
 /* A membership change needs a quorum, so removal is advised only with a leader. */
@@ -61,17 +120,32 @@ static void report_absent_member(struct diagnosis *d, bool has_leader)
         "it hangs.",
         NULL};
 
-    if (set_linked(d, member, LINK_UP) != 0) {
+    if (is_stopped_here(d, member)) {
+        finding = describe_stopped_here(d, finding);
+    } else if (set_linked(d, member, LINK_UP) != 0) {
         finding.remedy = "It is running, because other members are connected "
                          "to it. Check its --advertise-client-urls, its "
                          "certificate, the firewall and its server log.";
+    } else if (has_untrusted_certificate(member)) {
+        finding.remedy =
+            "It is running, but it and this host do not accept each other's "
+            "certificates. Compare their clocks and their CA files. If either "
+            "host was left behind in a rotation of the CAs, run \"chorad "
+            "cluster rotate-ca switch --force\" and then \"finish\" on that "
+            "host. If it never got the new CAs, replace it.";
     } else if (seems_running(d, member)) {
         finding.remedy = diagnosis_format(
             d,
             "It is running and connects to other members, but none can connect "
             "to it. Open the port of its peer URL %s in the firewall.%s",
             member->peer_urls.text, remedy_how_to_move(d));
-    } else if (has_leader && has_never_started(d, member)) {
+    } else if (member->is_local && d->cluster->host.settings_file != NULL) {
+        finding.remedy =
+            "A process on this host has its database open, so it is starting "
+            "or it hangs. "
+            "Read its server log, and check its disk and whether the process "
+            "is stopped. If it hangs, kill it and start it again.";
+    } else if (has_leader && member_never_started(d, member)) {
         finding.remedy = diagnosis_format(
             d,
             "It was added, but has not joined. If it was never started, start "
@@ -80,47 +154,19 @@ static void report_absent_member(struct diagnosis *d, bool has_leader)
             member->peer_urls.text);
         finding.command = remedy_remove_member(d, voters);
     } else if (has_leader) {
-        finding.remedy = diagnosis_format(d, "%s %s", finding.remedy,
-                                          advise_on_lost_host(d));
+        finding.remedy = diagnosis_format(
+            d, "%s If it does not start, %s the reason. %s", finding.remedy,
+            doctor_is_managed(d->cluster) ? "\"chorad doctor\" there gives"
+                                          : "its last log line gives",
+            advise_on_lost_host(d));
         finding.command =
             remedy_on_hosts(d, set_of(d, member), "systemctl start chorad");
     }
     diagnosis_report(d, finding);
 }
 
-/* Without --no-block, "systemctl start" on the first host would wait for a
- * quorum. */
-static void report_no_leader(struct diagnosis *d)
-{
-    member_set stopped = set_where(d, seems_stopped);
-    member_set responding =
-        set_where(d, member_responds) & set_where(d, member_votes);
-
-    diagnosis_report(
-        d,
-        (struct finding){
-            DOCTOR_CRITICAL,
-            diagnosis_format(d,
-                             "No member that responds has a leader, so they "
-                             "cannot write. Voters that respond: %zu.",
-                             set_count(responding)),
-            stopped != 0 || d->cluster->members_unknown
-                ? diagnosis_format(
-                      d,
-                      "Start the stopped members.%s If a majority is lost for "
-                      "good, stop the survivors and run \"chorad recover "
-                      "inspect\" on each of them.%s",
-                      remedy_how_to_move(d), remedy_how_to_restore(d))
-                : diagnosis_format(d,
-                                   "The members are running. Check the network "
-                                   "between their peer URLs, their peer "
-                                   "certificates and their disks.%s",
-                                   remedy_how_to_move(d)),
-            remedy_on_hosts(d, stopped, "systemctl start --no-block chorad")});
-}
-
 /* A member that has a leader is taken as proof of a quorum, even if the doctor
- * cannot reach the other members. */
+ * cannot reach the other members. rule_peers reports a member that is cut off. */
 void rule_quorum(struct diagnosis *d)
 {
     bool has_leader = set_where(d, member_has_leader) != 0;
@@ -131,11 +177,16 @@ void rule_quorum(struct diagnosis *d)
         diagnosis_fail(
             d, "no endpoint serves requests; pass all members in --endpoints");
     else if (!has_leader)
-        report_no_leader(d);
+        rest &= ~report_no_leader(d, rest & set_where(d, seems_stopped) &
+                                         ~set_where(d, has_known_obstacle));
+    rest |= set_where(d, is_stopped_here) & ~set_where(d, member_exists);
     while ((d->member = set_take(d, &rest)) != NULL) {
-        if (!d->member->reachable)
+        if (d->member->unlisted)
+            report_removed_host(d);
+        else if (!d->member->reachable)
             report_absent_member(d, has_leader);
-        else if (has_leader && d->member->facts[DOCTOR_HAS_LEADER] == 0)
+        else if (has_leader && d->member->facts[DOCTOR_HAS_LEADER] == 0 &&
+                 !member_is_cut_off(d, d->member))
             diagnosis_report(
                 d,
                 (struct finding){
@@ -154,7 +205,7 @@ static bool is_joining(const struct diagnosis *d,
                        const struct doctor_member *member)
 {
     return member->facts[DOCTOR_SETUP_PENDING] > 0 ||
-           (has_never_started(d, member) && doctor_is_managed(d->cluster));
+           (member_never_started(d, member) && doctor_is_managed(d->cluster));
 }
 
 void rule_tolerance(struct diagnosis *d)
@@ -179,7 +230,10 @@ void rule_tolerance(struct diagnosis *d)
         diagnosis_fail(d, "the member list is not available");
         return;
     }
-    if (count >= 3 && count % 2 == 1)
+    /* rule_quorum reports a voter that was added but has not started. */
+    if ((count >= 3 && count % 2 == 1) ||
+        (!d->cluster->offline && (voters & set_where(d, member_never_started) &
+                                  ~set_where(d, member_responds)) != 0))
         return;
     if ((~voters & set_where(d, member_recovers)) != 0) {
         finding.remedy = "Wait until the member that is repairing or rejoining "
@@ -200,10 +254,12 @@ void rule_tolerance(struct diagnosis *d)
     diagnosis_report(d, finding);
 }
 
+/* Other rules report the causes that are excluded here. */
 void rule_lag(struct diagnosis *d)
 {
-    if (member_recovers(d, d->member) || !diagnosis_knows(d, DOCTOR_APPLIED) ||
-        !member_lags(d, d->member))
+    if (member_recovers(d, d->member) || member_is_stalled(d, d->member) ||
+        d->member->facts[DOCTOR_HAS_LEADER] == 0 ||
+        !diagnosis_knows(d, DOCTOR_APPLIED) || !member_lags(d, d->member))
         return;
     diagnosis_report(
         d, (struct finding){

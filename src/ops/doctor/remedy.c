@@ -105,39 +105,40 @@ const char *remedy_on_hosts(struct diagnosis *d, member_set set,
         remedy_word(d, script));
 }
 
-const char *remedy_add_setting(struct diagnosis *d, const char *script,
+const char *remedy_add_setting(struct diagnosis *d, const char *changes,
                                const char *flag, const char *value)
 {
-    char *name = arena_strdup(&d->arena, flag);
-
-    if (script == NULL || value == NULL || !remedy_is_plain(value))
+    if (changes == NULL || value == NULL || !remedy_is_plain(value))
         return NULL;
-    for (char *c = name; *c != '\0'; c++)
-        *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
-    return diagnosis_format(d, "%s; echo ETCD_%s=%s", script, name, value);
+    return diagnosis_format(d, "%s %s=%s", changes, flag, value);
 }
 
-struct finding remedy_restart(struct diagnosis *d, struct finding finding,
-                              member_set set, const char *script)
+/* Completes the remedy, and returns whether the members may restart now. */
+static bool allows_restart(struct diagnosis *d, struct finding *finding,
+                           member_set set)
 {
     member_set voters = set_where(d, member_votes);
     member_set unsound = (voters | set) & ~set_where(d, member_is_sound);
 
     if (d->cluster->offline)
-        return finding;
-    if (unsound != 0) {
-        finding.remedy =
+        return false;
+    if (unsound != 0)
+        finding->remedy =
             diagnosis_format(d,
                              "%s First solve the problem of %s: until then, a "
                              "restart can cost the quorum.",
-                             finding.remedy, set_names(d, unsound));
-        return finding;
-    }
-    if (set_count(voters) < 3)
-        finding.remedy = diagnosis_format(
+                             finding->remedy, set_names(d, unsound));
+    else if (set_count(voters) < 3)
+        finding->remedy = diagnosis_format(
             d, "%s The cluster is unavailable during the restart.",
-            finding.remedy);
-    if (script != NULL)
+            finding->remedy);
+    return unsound == 0;
+}
+
+struct finding remedy_restart(struct diagnosis *d, struct finding finding,
+                              member_set set, const char *script)
+{
+    if (allows_restart(d, &finding, set) && script != NULL)
         finding.command = remedy_on_hosts(
             d, set,
             diagnosis_format(d, "%s && systemctl restart chorad", script));
@@ -145,15 +146,47 @@ struct finding remedy_restart(struct diagnosis *d, struct finding finding,
 }
 
 /* The first echo adds a line feed, in case the file's last line has none. */
-struct finding remedy_change_settings(struct diagnosis *d,
-                                      struct finding finding, member_set set,
-                                      const char *script)
+static const char *append_to_settings(struct diagnosis *d, const char *changes)
+{
+    char *rest = arena_strdup(&d->arena, changes + (changes[0] == ' '));
+    const char *script = "";
+
+    while (rest != NULL) {
+        char *change = strsep(&rest, " ");
+
+        for (char *c = change; *c != '=' && *c != '\0'; c++)
+            *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
+        script = diagnosis_format(d, "%s; echo ETCD_%s", script, change);
+    }
+    return diagnosis_format(d, "(echo%s) >> " DEFAULT_SETTINGS_FILE, script);
+}
+
+struct finding remedy_edit_settings(struct diagnosis *d, struct finding finding,
+                                    member_set set, const char *changes)
 {
     finding.remedy = diagnosis_format(d, "%s%s", finding.remedy,
                                       remedy_where_to_set(d, set));
-    return remedy_restart(
-        d, finding, set,
-        script != NULL
-            ? diagnosis_format(d, "(echo%s) >> " DEFAULT_SETTINGS_FILE, script)
-            : NULL);
+    return remedy_restart(d, finding, set,
+                          changes != NULL ? append_to_settings(d, changes)
+                                          : NULL);
+}
+
+/* With two voters, "cluster set" needs --force, because any restart loses the quorum. */
+struct finding remedy_change_settings(struct diagnosis *d,
+                                      struct finding finding, member_set set,
+                                      const char *changes)
+{
+    bool needs_force = set_count(set_where(d, member_votes)) == 2;
+
+    if (!remedy_has_cluster_set(d, set))
+        return remedy_edit_settings(d, finding, set, changes);
+    if (allows_restart(d, &finding, set) && changes != NULL)
+        finding.command = remedy_on_hosts(
+            d, set,
+            diagnosis_format(d, "chorad cluster set%s%s", changes,
+                             needs_force ? " --force" : ""));
+    if (finding.command == NULL)
+        finding.remedy = diagnosis_format(d, "%s%s", finding.remedy,
+                                          remedy_how_to_set(d, set));
+    return finding;
 }

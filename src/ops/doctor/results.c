@@ -51,33 +51,32 @@ static void add_text_field(struct json_object *object, const char *name,
     json_object_object_add(object, name, json_object_new_string(text));
 }
 
-void diagnosis_report(struct diagnosis *d, struct finding finding)
-{
-    struct json_object *item = json_object_new_object();
-
-    if (d->wrong_lists) {
-        finding.remedy = diagnosis_format(
-            d, "First correct the member lists. If this finding remains: %s",
-            finding.remedy);
-        finding.command = NULL;
-    }
-    add_text_field(item, "severity", severity_names[finding.severity]);
-    add_text_field(item, "check", d->check);
-    if (d->member != NULL)
-        add_text_field(item, "member", diagnosis_name(d, d->member));
-    add_text_field(item, "problem", finding.problem);
-    add_text_field(item, "remedy", finding.remedy);
-    add_text_field(item, "command",
-                   finding.command != NULL ? finding.command : "");
-    json_object_array_add(d->findings[finding.severity], item);
-}
-
 static bool has_text_field(const struct json_object *object, const char *name,
                            const char *text)
 {
     struct json_object *field = json_member(object, name, json_type_string);
 
     return field != NULL && strcmp(json_object_get_string(field), text) == 0;
+}
+
+void diagnosis_report(struct diagnosis *d, struct finding finding)
+{
+    struct json_object *item = json_object_new_object();
+
+    if (d->wrong_lists)
+        finding.remedy = diagnosis_format(
+            d, "First correct the member lists. If this finding remains: %s",
+            finding.remedy);
+    if (d->wrong_lists || finding.command == NULL)
+        finding.command = "";
+    add_text_field(item, "severity", severity_names[finding.severity]);
+    add_text_field(item, "check", d->check);
+    if (d->member != NULL)
+        add_text_field(item, "member", diagnosis_name(d, d->member));
+    add_text_field(item, "problem", finding.problem);
+    add_text_field(item, "remedy", finding.remedy);
+    add_text_field(item, "command", finding.command);
+    json_object_array_add(d->findings[finding.severity], item);
 }
 
 /* Consecutive members for which a check is skipped for the same reason share

@@ -89,6 +89,22 @@ bool member_has_leader(const struct diagnosis *d,
     return member->facts[DOCTOR_HAS_LEADER] > 0;
 }
 
+bool member_is_cut_off(const struct diagnosis *d,
+                       const struct doctor_member *member)
+{
+    member_set led = set_where(d, member_has_leader);
+
+    return member->reachable && member->facts[DOCTOR_HAS_LEADER] == 0 &&
+           led != 0 && (set_linked(d, member, LINK_DOWN) & led) == led;
+}
+
+bool member_never_started(const struct diagnosis *d,
+                          const struct doctor_member *member)
+{
+    (void)d;
+    return member->name.text[0] == '\0';
+}
+
 bool member_recovers(const struct diagnosis *d,
                      const struct doctor_member *member)
 {
@@ -148,6 +164,7 @@ bool member_is_sound(const struct diagnosis *d,
            member_has_leader(d, member) && !member_recovers(d, member) &&
            !member_is_stalled(d, member) && !member_lags(d, member) &&
            !may_fail_to_start(member->facts) &&
+           !member_would_not_start(d, member) &&
            !member_is_misregistered(member) &&
            set_linked(d, member, LINK_DOWN) == 0;
 }

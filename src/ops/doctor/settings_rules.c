@@ -23,11 +23,12 @@ static const char *const shared_flags[] = {
 static const struct shared_setting {
     const char *flags[2];
     bool is_free_standing;
+    bool needs_editor; /* "chorad cluster set" refuses it */
 } special_settings[] = {
-    {{"heartbeat-interval", "election-timeout"}, true},
-    {{"auto-compaction-mode", "auto-compaction-retention"}, false},
-    {{"client-cert-auth"}, false},
-    {{"peer-client-cert-auth"}, false},
+    {{"heartbeat-interval", "election-timeout"}, true, false},
+    {{"auto-compaction-mode", "auto-compaction-retention"}, false, false},
+    {{"client-cert-auth"}, false, true},
+    {{"peer-client-cert-auth"}, false, true},
 };
 
 void rule_versions(struct diagnosis *d)
@@ -92,8 +93,13 @@ static void check_shared_setting(struct diagnosis *d,
                 ? remedy_add_setting(d, script, flag, usual)
                 : NULL;
     }
-    diagnosis_report(
-        d, remedy_change_settings(d, finding, set_of(d, d->member), script));
+    if (setting->needs_editor)
+        finding =
+            remedy_edit_settings(d, finding, set_of(d, d->member), script);
+    else
+        finding =
+            remedy_change_settings(d, finding, set_of(d, d->member), script);
+    diagnosis_report(d, finding);
 }
 
 static struct shared_setting setting_with_flag(const char *flag)
@@ -106,7 +112,7 @@ static struct shared_setting setting_with_flag(const char *flag)
             (flags[1] != NULL && strcmp(flags[1], flag) == 0))
             return special_settings[i];
     }
-    return (struct shared_setting){{flag}, true};
+    return (struct shared_setting){{flag}, true, false};
 }
 
 void rule_settings(struct diagnosis *d)
@@ -130,11 +136,14 @@ static void check_unsafe_flag(struct diagnosis *d, const char *flag,
     struct finding finding = {
         severity, diagnosis_format(d, "--%s is set, so %s.", flag, risk),
         "Remove the setting, and restart the member.", NULL};
+    const char *change = remedy_add_setting(d, "", flag, "false");
+    member_set self = set_of(d, d->member);
 
-    if (diagnosis_setting_is(d, d->member, flag, "true"))
-        diagnosis_report(d, remedy_change_settings(
-                                d, finding, set_of(d, d->member),
-                                remedy_add_setting(d, "", flag, "false")));
+    if (!diagnosis_setting_is(d, d->member, flag, "true"))
+        return;
+    diagnosis_report(d, strcmp(flag, "force-new-cluster") == 0
+                            ? remedy_edit_settings(d, finding, self, change)
+                            : remedy_change_settings(d, finding, self, change));
 }
 
 void rule_unsafe(struct diagnosis *d)
@@ -208,6 +217,7 @@ static const char *rejoin_obstacle(struct diagnosis *d)
     return "--initial-cluster lists no other current member";
 }
 
+/* rule_peers reports a member that is registered at another URL. */
 void rule_rejoin(struct diagnosis *d)
 {
     member_set rest = set_where(d, member_exists);
@@ -217,7 +227,7 @@ void rule_rejoin(struct diagnosis *d)
     const char *script;
 
     if (!diagnosis_knows_settings(d) || d->cluster->member_count < 2 ||
-        d->cluster->members_unknown ||
+        d->cluster->members_unknown || member_is_misregistered(d->member) ||
         !diagnosis_setting_is(d, d->member, "auto-rejoin", "true"))
         return;
     obstacle = rejoin_obstacle(d);
@@ -249,5 +259,5 @@ void rule_rejoin(struct diagnosis *d)
     script = remedy_add_setting(d, script, "initial-cluster", initial + 1);
     script = remedy_add_setting(d, script, "initial-cluster-state", "existing");
     diagnosis_report(
-        d, remedy_change_settings(d, finding, set_of(d, d->member), script));
+        d, remedy_edit_settings(d, finding, set_of(d, d->member), script));
 }

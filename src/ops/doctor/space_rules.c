@@ -5,6 +5,7 @@
 
 #define QUOTA_WARNING 0.8
 #define QUOTA_CRITICAL 0.95
+#define HISTORY_MIN_SHARE 0.05 /* of the quota */
 #define FRAGMENTATION_MIN_BYTES 100e6
 #define DISK_FREE_WARNING 0.05
 
@@ -55,13 +56,17 @@ static struct finding with_defrag(struct diagnosis *d, struct finding finding,
     return finding;
 }
 
-/* Returns whether there may be old revisions to compact. A store that was never
- * compacted has them only if it had more writes than it has keys. The writes
- * are estimated as the larger of the revision and the put counter, because both
- * can undercount: a transaction makes several puts in one revision, and puts
- * are counted only since startup. */
+/* Returns whether a compaction may free enough space to be worth the old revisions.
+ *
+ * etcd and earlier releases do not report their size. If such a store was never compacted, it has
+ * old revisions only if it had more writes than it has keys. The writes are estimated as the larger
+ * of the revision and the put counter, because both can undercount: a transaction makes several
+ * puts in one revision, and puts are counted only since startup. */
 static bool has_history(const double *facts)
 {
+    if (facts[DOCTOR_HISTORY_BYTES] >= 0)
+        return facts[DOCTOR_HISTORY_BYTES] >=
+               HISTORY_MIN_SHARE * facts[DOCTOR_QUOTA];
     return facts[DOCTOR_COMPACTED] > 0
                ? facts[DOCTOR_REVISION] > facts[DOCTOR_COMPACTED]
                : fmax(facts[DOCTOR_REVISION] - 1, facts[DOCTOR_PUTS]) >
@@ -113,9 +118,12 @@ static struct finding with_quota_remedy(struct diagnosis *d,
     if (facts[DOCTOR_DB_IN_USE] < QUOTA_WARNING * facts[DOCTOR_QUOTA]) {
         finding.remedy = "Defragment the members to return their free pages.";
     } else if (has_history(facts) && (alarm || !compacts_itself)) {
-        finding.remedy = "Compact the history and defragment. This discards "
-                         "all old revisions. To prevent a recurrence, set "
-                         "--auto-compaction-retention or raise the quota.";
+        finding.remedy = diagnosis_format(
+            d,
+            "Compact the history and defragment. This discards all old "
+            "revisions. To prevent a recurrence, %s "
+            "--auto-compaction-retention or raise the quota.",
+            compacts_itself ? "shorten" : "set");
         defrag = diagnosis_format(d, "etcdctl compaction --physical %.0f; %s",
                                   facts[DOCTOR_REVISION], defrag);
     } else {
@@ -143,6 +151,8 @@ static const struct doctor_member *find_fullest(const struct diagnosis *d)
         double used =
             member->facts[DOCTOR_DB_SIZE] / member->facts[DOCTOR_QUOTA];
 
+        if (member->facts[DOCTOR_QUOTA] == 0)
+            used = 0;
         if (used > most || (used == most && !member->learner)) {
             most = used;
             fullest = member;
@@ -151,16 +161,31 @@ static const struct doctor_member *find_fullest(const struct diagnosis *d)
     return fullest;
 }
 
+static const char *describe_fullness(struct diagnosis *d,
+                                     const struct doctor_member *member)
+{
+    double quota = member->facts[DOCTOR_QUOTA];
+    double size = member->facts[DOCTOR_DB_SIZE];
+
+    return diagnosis_format(d, "takes %s, which is %.0f%% of the %s quota",
+                            diagnosis_size(d, size), 100 * size / quota,
+                            diagnosis_size(d, quota));
+}
+
 void rule_nospace_alarm(struct diagnosis *d)
 {
     const struct doctor_member *fullest = find_fullest(d);
     struct finding finding = {DOCTOR_CRITICAL,
                               "The NOSPACE alarm is active, so the cluster "
-                              "accepts only reads and deletes.",
+                              "refuses puts and new leases.",
                               "Compact the history and defragment, or raise "
                               "the quota. Then disarm the alarm.",
                               NULL};
 
+    if (fullest != NULL && member_nears_quota(fullest))
+        finding.problem = diagnosis_format(
+            d, "%s The database of %s %s.", finding.problem,
+            diagnosis_name(d, fullest), describe_fullness(d, fullest));
     finding.problem =
         diagnosis_format(d, "%s%s", finding.problem, prefixes_sentence(d));
     if (d->cluster->members_unknown)
@@ -171,28 +196,37 @@ void rule_nospace_alarm(struct diagnosis *d)
                                 : finding);
 }
 
+/* All members store the same data, so they share the finding of the fullest one. The finding
+ * of a NOSPACE alarm replaces it. */
 void rule_quota(struct diagnosis *d)
 {
-    double quota = d->member->facts[DOCTOR_QUOTA];
-    double size = d->member->facts[DOCTOR_DB_SIZE];
-    struct finding finding = {.severity = size > QUOTA_CRITICAL * quota
-                                              ? DOCTOR_CRITICAL
-                                              : DOCTOR_WARNING};
+    const struct doctor_member *fullest = find_fullest(d);
+    member_set rest = set_where(d, member_responds);
+    member_set near = 0;
+    struct finding finding;
+    double used;
 
-    if (!diagnosis_knows(d, DOCTOR_QUOTA) ||
-        !diagnosis_knows(d, DOCTOR_DB_SIZE) || !member_nears_quota(d->member))
+    while ((d->member = set_take(d, &rest)) != NULL)
+        if (diagnosis_knows(d, DOCTOR_QUOTA) &&
+            diagnosis_knows(d, DOCTOR_DB_SIZE) && member_nears_quota(d->member))
+            near |= set_of(d, d->member);
+    if (near == 0 || fullest == NULL || d->cluster->nospace_alarm)
         return;
-    finding.problem = diagnosis_format(
-        d, "The database takes %s, which is %.0f%% of the %s quota.%s%s",
-        diagnosis_size(d, size), 100 * size / quota, diagnosis_size(d, quota),
-        size > quota && d->cluster->sample.member != NULL &&
-                !d->cluster->nospace_alarm
-            ? " Writes can stop at any time, at the latest when the last etcd "
-              "member leaves."
-            : "",
-        /* The alarm's finding has them already. */
-        d->cluster->nospace_alarm ? "" : prefixes_sentence(d));
-    diagnosis_report(d, with_quota_remedy(d, finding, d->member));
+    used = fullest->facts[DOCTOR_DB_SIZE] / fullest->facts[DOCTOR_QUOTA];
+    finding = (struct finding){
+        .severity = used > QUOTA_CRITICAL ? DOCTOR_CRITICAL : DOCTOR_WARNING,
+        .problem = diagnosis_format(
+            d, "The database %s%s%s.%s%s", describe_fullness(d, fullest),
+            set_count(near) > 1 ? " on " : "",
+            set_count(near) > 1 ? diagnosis_name(d, fullest) : "",
+            used > 1 && d->cluster->sample.member != NULL
+                ? " Writes can stop at any time, at the latest when the last "
+                  "etcd member leaves."
+                : "",
+            prefixes_sentence(d))};
+    finding = with_quota_remedy(d, finding, fullest);
+    while ((d->member = set_take(d, &near)) != NULL)
+        diagnosis_report(d, finding);
 }
 
 void rule_fragmentation(struct diagnosis *d)

@@ -42,7 +42,8 @@ void rule_endpoints(struct diagnosis *d)
     const char *dead = d->cluster->dead_endpoint.text;
     member_set rest = set_where(d, member_responds);
 
-    if (dead[0] != '\0' && (set_where(d, member_exists) & ~rest) == 0)
+    if (dead[0] != '\0' && !d->cluster->members_unknown &&
+        (set_where(d, member_exists) & ~rest) == 0)
         diagnosis_report(
             d, (struct finding){
                    DOCTOR_WARNING,
@@ -144,9 +145,12 @@ static void report_misregistered(struct diagnosis *d, member_set failing)
     diagnosis_report(d, finding);
 }
 
+/* If the connections of a member that is cut off fail in both directions, that is reported
+ * only for this member. */
 void rule_peers(struct diagnosis *d)
 {
-    member_set failing = set_linked(d, d->member, LINK_DOWN);
+    member_set failing =
+        set_linked(d, d->member, LINK_DOWN) & ~set_where(d, member_is_cut_off);
 
     if (member_is_misregistered(d->member))
         report_misregistered(d, failing);
@@ -154,9 +158,12 @@ void rule_peers(struct diagnosis *d)
         diagnosis_report(
             d, (struct finding){
                    DOCTOR_WARNING,
-                   diagnosis_format(d, "%s cannot connect to its peer URL %s.",
-                                    set_names(d, failing),
-                                    d->member->peer_urls.text),
+                   diagnosis_format(
+                       d, "%s cannot connect to its peer URL %s.%s",
+                       set_names(d, failing), d->member->peer_urls.text,
+                       member_is_cut_off(d, d->member)
+                           ? " It has no leader, but other members have one."
+                           : ""),
                    diagnosis_format(
                        d,
                        "Their server logs give the reason. Check this member's "

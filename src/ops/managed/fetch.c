@@ -119,13 +119,32 @@ int managed_fetch_ca(const struct managed_token *token, struct buf *ca,
     return err;
 }
 
+/* A host that has switched to a new CA is verified with that alone. Otherwise the holder of the
+ * old key could pose as the host, take the token's secret, and redeem it for the new keys. */
+static int open_join_trust(struct bytes ca, struct memory_file *file,
+                           struct errmsg *msg)
+{
+    struct buf signer = {0};
+    struct tls_ca_ids ids;
+    int err = tls_bundle_cas(ca, &ids, msg);
+
+    if (err == 0 && ids.previous != 0) {
+        err = tls_bundle_signer(ca, &signer, msg);
+        ca = bytes_of(signer.data, signer.len);
+    }
+    if (err == 0)
+        err = memory_file_open(file, ca, msg);
+    buf_close(&signer);
+    return err;
+}
+
 int managed_fetch_grant(const struct managed_token *token, struct bytes ca,
                         const char *claim, const struct managed_host *joiner,
                         struct managed_grant *out, struct errmsg *msg)
 {
     struct memory_file ca_file = {.fd = -1};
     struct join_exchange x = {.token = token, .ca_file = ca_file.path};
-    int err = memory_file_open(&ca_file, ca, msg);
+    int err = open_join_trust(ca, &ca_file, msg);
 
     memcpy(x.request.name, token->name, sizeof(x.request.name));
     memcpy(x.request.secret, token->secret, sizeof(x.request.secret));

@@ -37,6 +37,9 @@ void memory_file_close(struct memory_file *file);
 int managed_redeem(const char *dir, const struct managed_request *request,
                    struct errmsg *msg);
 
+/* Removes all invitations, including the used ones, which their hosts could redeem again. */
+int managed_revoke_invitations(const char *dir, struct errmsg *msg);
+
 /* ---- line.c: lines of text over TLS, on a non-blocking socket ---- */
 
 struct line_conn {

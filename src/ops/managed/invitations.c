@@ -6,6 +6,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/file_lock.h"
+#include "chorad/pki.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -89,6 +90,30 @@ static int write_invitation(const struct invitations *all,
     return err;
 }
 
+/* Until this host has switched, a joiner can verify it only with the old CA, which must not
+ * protect the new keys. */
+static int check_no_next_key(const char *dir, struct errmsg *msg)
+{
+    struct tls_pair cas = {0};
+    struct tls_pair next = {0};
+    struct tls_ca_ids ids = {0};
+    int err = pki_read(dir, "ca", &cas, msg);
+
+    if (err == 0)
+        err = tls_bundle_cas(bytes_of(cas.cert.data, cas.cert.len), &ids, msg);
+    if (err == 0 && ids.next != 0 &&
+        tls_choose_cas(&cas, (struct tls_ca_choice){.signer = ids.next}, &next,
+                       NULL) == 0)
+        err = err_set(msg, ERR_INVALID,
+                      "this host cannot invite another until it has switched "
+                      "to its new CAs, because only the old ones would protect "
+                      "the new keys. Run \"chorad cluster rotate-ca switch\" "
+                      "or \"cancel\" first");
+    tls_pair_close(&next);
+    tls_pair_close(&cas);
+    return err;
+}
+
 int managed_invite(const char *dir, const char *name, int64_t expires_s,
                    struct managed_token *out, struct errmsg *msg)
 {
@@ -102,6 +127,8 @@ int managed_invite(const char *dir, const char *name, int64_t expires_s,
         err = managed_host_read(dir, &host, msg);
     if (err == 0)
         err = managed_file_read(dir, "ca.pem", &ca, msg);
+    if (err == 0)
+        err = check_no_next_key(dir, msg);
     if (err == 0) {
         (void)snprintf(out->name, sizeof(out->name), "%s", name);
         memcpy(out->address, host.address, sizeof(out->address));
@@ -126,6 +153,17 @@ int managed_revoke_invitation(const char *dir, const char *name,
         err = err_errno(msg, errno, "remove %s", all.path);
     if (err == 0)
         err = file_sync_dir(all.dir, msg);
+    unlock_invitations(&all);
+    return err;
+}
+
+int managed_revoke_invitations(const char *dir, struct errmsg *msg)
+{
+    struct invitations all;
+    int err = lock_invitations(&all, dir, "", msg);
+
+    if (err == 0)
+        err = file_remove_durably(all.dir, msg);
     unlock_invitations(&all);
     return err;
 }

@@ -39,8 +39,12 @@ int pki_issue_client(const char *dir, const char *name,
         .uses = TLS_USE_CLIENT,
         .from_s = period.from_s,
         .until_s = period.until_s};
-    int err = pki_issue(dir, name, &request, ca, msg);
+    struct tls_ca_ids cas = {0};
+    int err = tls_bundle_cas(bytes_of(ca->cert.data, ca->cert.len), &cas, msg);
 
+    if (err == 0)
+        err = pki_issue(dir, name, &request, ca, msg);
+    record->ca_id = cas.signer;
     record->from_s = (uint64_t)MAX(period.from_s, 0);
     record->until_s = (uint64_t)period.until_s;
     free(unit);
@@ -58,6 +62,7 @@ struct certificate_record pki_client_record(const struct tls_identity *identity)
                                     : identity->common_name),
         .from_s = (uint64_t)MAX(identity->validity.from_s, 0),
         .until_s = (uint64_t)MAX(identity->validity.until_s, 0),
+        .ca_id = identity->ca_id,
         .is_gateway = is_gateway};
 
     for (size_t i = 0; i < identity->units.n; i++)

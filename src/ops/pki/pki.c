@@ -13,6 +13,25 @@ struct tls_validity pki_period(int64_t lifetime_s)
     return (struct tls_validity){now_s - PKI_BACKDATE_S, now_s + lifetime_s};
 }
 
+/* Puts the signer, or else the next CA, and its key first. Returns false, and changes nothing,
+ * if the pair has no rotation in progress or lacks that key. */
+static bool lead_with_ca(struct tls_pair *pair, bool takes_next)
+{
+    struct tls_ca_ids cas = {0};
+    struct tls_pair chosen = {0};
+    int err =
+        tls_bundle_cas(bytes_of(pair->cert.data, pair->cert.len), &cas, NULL);
+    const struct tls_ca_choice choice = {.signer = takes_next ? cas.next
+                                                              : cas.signer};
+    bool is_chosen = err == 0 && (takes_next ? cas.next : cas.previous) != 0 &&
+                     tls_choose_cas(pair, choice, &chosen, NULL) == 0;
+
+    tls_pair_close(is_chosen ? pair : &chosen);
+    if (is_chosen)
+        *pair = chosen;
+    return is_chosen;
+}
+
 int pki_read(const char *dir, const char *name, struct tls_pair *out,
              struct errmsg *msg)
 {
@@ -22,8 +41,20 @@ int pki_read(const char *dir, const char *name, struct tls_pair *out,
 
     if (err == 0)
         err = file_read(key, PKI_FILE_MAX_BYTES, &out->key, msg);
+    /* A switch to the next CA replaces the certificates before the keys. */
+    if (err == 0)
+        (void)lead_with_ca(out, false);
     free(cert);
     free(key);
+    return err;
+}
+
+int pki_read_client_ca(const char *dir, struct tls_pair *out, bool *is_early,
+                       struct errmsg *msg)
+{
+    int err = pki_read(dir, "ca", out, msg);
+
+    *is_early = err == 0 && lead_with_ca(out, true);
     return err;
 }
 

@@ -181,8 +181,7 @@ static int apply_known(struct apply_context *ctx,
         return err;
     start_ns = clock_mono_ns();
     err = apply_if_allowed(ctx, type->kind, req);
-    apply_observe(apply, type, entry->index, clock_mono_ns() - start_ns,
-                  err == 0);
+    apply_observe(apply, type, entry, clock_mono_ns() - start_ns, err == 0);
     return err;
 }
 
@@ -250,6 +249,8 @@ int apply_whole_entry(struct apply *apply, const struct apply_job *job,
     arena_reset(&apply->arena);
     CHECK(mvcc_revision(config->mvcc) <= revision + 1); /* invariant 3 */
     CHECK(store_mark_count(config->store) == marks);    /* invariant 4 */
+    result->revision =
+        mvcc_revision(config->mvcc) > revision ? revision + 1 : 0;
     /* The store is not marked, so the next startup applies this entry again. */
     if (err < 0) {
         log_error("failed to apply an entry", LOG_U64("index", entry->index),

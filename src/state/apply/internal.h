@@ -52,7 +52,8 @@ bool apply_is_fatal(int err);
 
 /* Records a request's apply latency, and logs it if it was slow. */
 void apply_observe(struct apply *apply, const struct request_type *type,
-                   uint64_t index, uint64_t took_ns, bool success);
+                   const struct raft_entry *entry, uint64_t took_ns,
+                   bool success);
 
 /* ---- kv.c ---- */
 

@@ -9,6 +9,7 @@ enum { REQUEST_METHOD = 2, REQUEST_PATH = 3, REQUEST_VALUE = 4 };
 #define MEMBERS "/0/members/"
 #define ATTRIBUTES "/attributes"
 #define VERSION "/0/version"
+#define KEYS "/1"
 
 static bool is_text_at(struct bytes b, const char *text)
 {
@@ -68,6 +69,10 @@ struct cluster_v2 cluster_v2_read(struct bytes payload)
         return v2;
     v2.kind = CLUSTER_V2_OTHER;
     v2.value = fields[REQUEST_VALUE];
+    v2.writes_key =
+        (is_text_at(fields[REQUEST_METHOD], "PUT") ||
+         is_text_at(fields[REQUEST_METHOD], "POST")) &&
+        bytes_has_prefix(fields[REQUEST_PATH], bytes_of_string(KEYS));
     /* etcd sets member attributes and the cluster version only with PUT. */
     if (!is_text_at(fields[REQUEST_METHOD], "PUT"))
         return v2;

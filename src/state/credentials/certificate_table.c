@@ -73,17 +73,45 @@ void certificate_table_keep_earliest(struct certificate_table *table,
         replace_record(entry, record);
 }
 
+static void note_other_ca(struct certificate_entry *entry, uint64_t ca_id,
+                          uint64_t used_s)
+{
+    entry->other_ca_id = ca_id;
+    entry->other_until_s = used_s + CERTIFICATE_REPLACED_S;
+}
+
 void certificate_table_note_use(struct certificate_table *table,
                                 const struct certificate_record *record,
                                 uint64_t now_s)
 {
     struct certificate_entry *entry = find_or_add(table, record);
 
-    if (entry == NULL || (record->until_s > entry->record.until_s &&
-                          now_s < entry->used_s + CERTIFICATE_REPLACED_S))
+    if (entry == NULL)
         return;
+    if (record->until_s > entry->record.until_s &&
+        now_s < entry->used_s + CERTIFICATE_REPLACED_S) {
+        if (record->ca_id != entry->record.ca_id)
+            note_other_ca(entry, record->ca_id, now_s);
+        return;
+    }
+    if (record->ca_id != entry->record.ca_id)
+        note_other_ca(entry, entry->record.ca_id, entry->used_s);
     replace_record(entry, record);
     entry->used_s = now_s;
+}
+
+bool certificate_entry_ca_in_use(const struct certificate_entry *entry,
+                                 bool is_revoked, uint64_t now_s,
+                                 uint64_t *ca_id)
+{
+    bool uses_own =
+        !is_revoked && now_s < entry->used_s + CERTIFICATE_REPLACED_S;
+    bool uses_other = now_s < entry->other_until_s;
+
+    *ca_id = uses_own ? entry->record.ca_id : entry->other_ca_id;
+    if (uses_own && uses_other)
+        *ca_id = 0;
+    return uses_own || uses_other;
 }
 
 static void free_entry(const struct certificate_entry *entry)

@@ -26,11 +26,15 @@ char *revocation_unit(uint64_t number)
 
 char *certificate_role(const struct certificate_record *record)
 {
+    char ca[sizeof(":18446744073709551615")] = "";
+
+    if (record->ca_id != 0)
+        (void)snprintf(ca, sizeof(ca), ":%" PRIu64, record->ca_id);
     return mem_printf(CERTIFICATE_ROLE_PREFIX "%.*s:%" PRIu64 ":%" PRIu64
-                                              ":%" PRIu64 ":%s",
+                                              ":%" PRIu64 ":%s%s",
                       (int)record->user.len, (const char *)record->user.data,
                       record->number, record->from_s, record->until_s,
-                      record->is_gateway ? KIND_GATEWAY : KIND_USER);
+                      record->is_gateway ? KIND_GATEWAY : KIND_USER, ca);
 }
 
 static bool cut_prefix(struct bytes *text, const char *prefix)
@@ -77,6 +81,10 @@ bool certificate_parse_role(struct bytes role, struct certificate_record *out)
     if (!cut_prefix(&out->user, CERTIFICATE_ROLE_PREFIX))
         return false;
     kind = cut_last_field(&out->user);
+    if (decimal_parse(kind, &out->ca_id))
+        kind = cut_last_field(&out->user);
+    else
+        out->ca_id = 0;
     out->is_gateway = bytes_cmp(kind, bytes_of_string(KIND_GATEWAY)) == 0;
     return (out->is_gateway ||
             bytes_cmp(kind, bytes_of_string(KIND_USER)) == 0) &&

@@ -226,6 +226,7 @@ void domain_start(struct domain *domain)
         .member_id = domain->member_id,
         .quota_bytes = domain->quota_bytes,
         .checkpoint_persist = domain->config.lease_checkpoint_persist,
+        .slow_ns = domain->config.slow_apply_ns,
         .changed = domain->feed != NULL ? on_changed : NULL,
         .arg = domain,
     };

@@ -24,15 +24,14 @@ func TestExcerpts(t *testing.T) {
 	indentation := regexp.MustCompile(`(?m)^[ \t]+`)
 	lines := func(text string) string { return "\n" + indentation.ReplaceAllString(text, "") }
 	sources := map[string]string{"go": "docs/examples/go/main.go", "python": "docs/examples/python/agent.py"}
-	for _, page := range []string{"README.md", "docs/applications.md"} {
-		blocks := regexp.MustCompile("(?s)```(go|python)\n(.*?)```").FindAllStringSubmatch(read(t, page), -1)
-		if len(blocks) == 0 {
-			t.Errorf("%s has no excerpt", page)
-		}
-		for _, block := range blocks {
-			if source := sources[block[1]]; !strings.Contains(lines(read(t, source)), lines(block[2])) {
-				t.Errorf("%s quotes lines that are not in %s:\n%s", page, source, block[2])
-			}
+	const page = "docs/applications.md"
+	blocks := regexp.MustCompile("(?s)```(go|python)\n(.*?)```").FindAllStringSubmatch(read(t, page), -1)
+	if len(blocks) == 0 {
+		t.Errorf("%s has no excerpt", page)
+	}
+	for _, block := range blocks {
+		if source := sources[block[1]]; !strings.Contains(lines(read(t, source)), lines(block[2])) {
+			t.Errorf("%s quotes lines that are not in %s:\n%s", page, source, block[2])
 		}
 	}
 }

@@ -57,21 +57,26 @@ func (c *Cluster) newMember(binary string) *Server {
 // Join chooses name, ports and directory of one more member that is going to
 // join the others: they have to be told first, it isn't started.
 func (c *Cluster) Join(binary string) *Server {
-	Await(c.t, "the cluster version", func() bool { return !c.lacksVersion() })
+	if len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(s *Server) bool { return !s.Alive() }) {
+		c.Members[0].AwaitVersion(c.t)
+	}
 	s := c.newMember(binary)
 	s.Cluster, s.Existing = c.Initial(), true
 	return s
 }
 
-// lacksVersion reports whether a new cluster has yet to decide its version. That can take 4 s.
-// A member that is added meanwhile keeps the version at 3.0, and can then not join.
-func (c *Cluster) lacksVersion() bool {
-	if len(c.Members) == 0 || slices.ContainsFunc(c.Members, func(s *Server) bool { return !s.Alive() }) {
-		return false
-	}
-	client := c.Members[0].HTTP(5 * time.Second)
+// AwaitVersion waits until the member of a new cluster knows its version. As in etcd, that can take 4 s if the
+// first leader was elected before all members ran. A member that is added meanwhile keeps the version
+// at 3.0, and can then not join. A client that reads the version meanwhile may choose an obsolete API.
+func (s *Server) AwaitVersion(t testing.TB) {
+	t.Helper()
+	Await(t, "the cluster version", func() bool { return !s.lacksVersion() })
+}
+
+func (s *Server) lacksVersion() bool {
+	client := s.HTTP(5 * time.Second)
 	defer client.CloseIdleConnections()
-	response, err := client.Get(c.Members[0].ClientURL + "/version")
+	response, err := client.Get(s.ClientURL + "/version")
 	if err != nil {
 		return false
 	}

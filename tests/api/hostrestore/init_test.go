@@ -21,7 +21,12 @@ func TestInitFromEtcdSnapshot(t *testing.T) {
 	m1 := harness.NewManagedHost(t, "m1")
 	m1.Fails("missing.db", "init", "--name", "m1", "--from", "missing.db")
 	requireOldCopies(m1, "cluster", 0)
-	harness.RequireText(t, m1.Run("init", "--name", "m1", "--from", snapshot), "it was off in the source")
+	out := m1.Run("init", "--name", "m1", "--from", snapshot, "--max-txn-ops", "200")
+	harness.RequireText(t, out, "it was off in the source", "does not contain the cluster's settings",
+		"--quota-backend-bytes=2GiB\n", "--auto-compaction-retention=1h\n")
+	if strings.Contains(out, "--max-txn-ops") {
+		t.Errorf("a given setting is reported as a default:\n%s", out)
+	}
 	// Without its setup, the member shows the state in which it serves its first client.
 	harness.Must(t, os.Remove(m1.File("pending")))
 	m1.Launch()

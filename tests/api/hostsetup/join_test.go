@@ -32,6 +32,30 @@ func lead(from, to *harness.ManagedHost) {
 	}
 }
 
+// Members are listed by ID, and only the leader accepts a promotion by a certificate's user.
+func TestJoinAsksTheLeader(t *testing.T) {
+	t.Parallel()
+	hosts := harness.StartManaged(t, 2)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience())
+	defer cancel()
+	list, err := hosts[0].Client(hosts[0]).MemberList(ctx)
+	harness.Must(t, err)
+	if list.Members[1].Name == "m2" {
+		lead(hosts[0], hosts[1])
+	}
+	third := hosts[0].Add("m3")
+	log := hosts[0].Member.Output() + hosts[1].Member.Output()
+	// After an election during the join, the new member may have asked the former leader.
+	if count := strings.Count(log, "failed to promote"); count > 0 &&
+		strings.Count(third.Member.Output(), `"leader elected"`) <= 1 {
+		t.Errorf("the members have logged %d failed promotions", count)
+	}
+	// A member refuses additions for 5 s after m2 has connected, and m3 tries about 8 times.
+	if count := strings.Count(log, "rejecting member add"); count > 4 {
+		t.Errorf("the members have logged %d refused additions", count)
+	}
+}
+
 func TestJoinCopiesSettings(t *testing.T) {
 	t.Parallel()
 	share := filepath.Join(harness.Memory(t), `it's "$a" \ `+"`b`", "prod")

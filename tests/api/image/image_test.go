@@ -257,3 +257,18 @@ func TestBackupOfRoot(t *testing.T) {
 	expectServing(t, second, "", 0)
 	second.Shell("chorad backup now --timeout 1m").Expect(t, 0, "")
 }
+
+// The audit log in the data directory changes its owner with the data. With one elsewhere that
+// only root can write, the server stays root.
+func TestAuditLogOfRoot(t *testing.T) {
+	t.Parallel()
+	for dir, uid := range map[string]int{"/etcd-data/audit": 2379, "/audit": 0} {
+		options := newVolume(t, "/etcd-data") + newVolume(t, "/audit") + "-e ETCD_AUDIT_LOG=" + dir + " "
+		first := start(t, options+"-e CHORAD_KEEP_ROOT=true", "")
+		first.Await("etcdctl put old value; chmod 777 /audit")
+		first.Stop()
+		second := start(t, options, "")
+		expectServing(t, second, "", uid)
+		second.Await("grep new "+dir+"/puts.log").Expect(t, 0, `"method":"Put"`)
+	}
+}

@@ -1,6 +1,6 @@
 package migration
 
-// A second migration, after a trial of chorad was rolled back.
+// Returns from chorad to etcd, and migrates a second time.
 
 import (
 	"context"
@@ -178,4 +178,27 @@ func TestRollbackWithoutAStartOfEtcd(t *testing.T) {
 	harness.Must(t, os.Rename(filepath.Join(s.DataDir, "member/kv"), filepath.Join(backup, "kv")))
 	s.Restart(t)
 	requireKeys(t, s, 10)
+}
+
+// This follows "Return to etcd 3.6" in docs/migration.md.
+func TestReturnToEtcd36(t *testing.T) {
+	t.Parallel()
+	etcd := harness.Tool(t, "etcd-3.6")
+	s := harness.Start(t, harness.Options{Binary: etcd})
+	fill(t, s, 0, 1, 1, 1)
+	switchTo(t, s, harness.Chorad(t))
+	fill(t, s, 1, 2, 1, 1)
+	awaitStorage := func(version string) {
+		harness.Await(t, "the storage version "+version, func() bool {
+			status := s.Etcdctl("endpoint", "status", "-w", "json").Stdout
+			return strings.Contains(status, `"storageVersion":"`+version+`"`)
+		})
+	}
+	awaitStorage("3.7.0")
+	s.Etcdctl("downgrade", "enable", "3.6").Expect(t, 0, "")
+	awaitStorage("3.6.0")
+
+	returned := restore(t, harness.Tool(t, "etcdutl-3.6"), save(t, s))
+	switchTo(t, returned, etcd)
+	requireKeys(t, returned, 2)
 }

@@ -1,9 +1,10 @@
-// Package removal tests the rule and the lock that `cluster remove` and `cluster resize` share.
+// Package removal tests how `cluster remove`, `cluster resize` and `cluster check-upgrade` protect the quorum.
 package removal
 
 import (
 	"context"
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -129,7 +130,7 @@ func TestResizeLock(t *testing.T) {
 	s := c.Members[0]
 	c.resize(2, "--timeout=1ms").Expect(t, 1, "added the learner")
 	c.takeLock(600)
-	c.resize(1, "--timeout=1ms").Expect(t, 1, "another removal holds the lock")
+	c.resize(1, "--timeout=1ms").Expect(t, 1, "another removal or restart holds the lock")
 	c.resize(2, "--remove-only").Expect(t, 0, "has 2 member")
 	s.Etcdctl("lease", "revoke", fmt.Sprintf("%x", lockLease)).Expect(t, 0, "revoked")
 
@@ -146,4 +147,46 @@ func TestResizeLock(t *testing.T) {
 		Action: pb.AlarmRequest_ACTIVATE, MemberID: c.id(s), Alarm: pb.AlarmType_NOSPACE})
 	harness.Must(t, err)
 	c.resize(1).Expect(t, 0, "has 1 member")
+}
+
+func TestResizeKeepsQuorum(t *testing.T) {
+	t.Parallel()
+	c := startNumbered(t, "", "", "", "", "")
+	c.makeLeader(c.Members[3])
+	c.Members[1].Kill()
+	c.Members[2].Kill()
+	c.resize(3, "--timeout=1ms", "--command-timeout=10s").Expect(t, 1, "(?s)only 1 of the 3 voters.*First failure: ")
+	if list := c.Members[0].Etcdctl("member", "list").Expect(t, 0, ""); strings.Count(list, ", started, ") != 5 {
+		t.Fatalf("a member was removed:\n%s", list)
+	}
+}
+
+// The chart's rollback hook has no password if authentication was enabled by hand.
+func TestResizeWithoutPassword(t *testing.T) {
+	t.Parallel()
+	c := startNumbered(t, "", "", "")
+	// The command expects all members on the same client port, as pods are.
+	surplus := c.Members[1]
+	host, _, _ := net.SplitHostPort(strings.TrimPrefix(surplus.PeerURL, "http://"))
+	surplus.Shutdown(t)
+	surplus.AddArgs("--listen-client-urls", surplus.ClientURL+","+strings.Replace(c.Members[0].ClientURL, "127.0.0.1", host, 1))
+	surplus.Restart(t)
+	c.run("enable-auth", "--user=root:secret").Expect(t, 0, "authentication is enabled")
+	c.resize(1, "--remove-only").Expect(t, 1, "auth.rootPasswordSecret")
+	c.resize(1, "--remove-only", "--best-effort").Expect(t, 1, "Shrink the cluster first")
+	c.resize(3, "--remove-only", "--best-effort").Expect(t, 0, "Warning: the membership is unchanged")
+}
+
+// The Job of a failed upgrade can still run when the next upgrade returns to the old size.
+func TestResizeYieldsToLaterRun(t *testing.T) {
+	t.Parallel()
+	c := startNumbered(t, "")
+	growing := harness.RunInBackground(t, harness.Chorad(t), "cluster", "resize", "2", c.pattern, "--endpoints", c.Members[0].ClientURL)
+	if !growing.WaitOutput("cannot promote", harness.Patience()) {
+		t.Fatalf("the first run has added no learner:\n%s", growing.Output())
+	}
+	c.resize(1).Expect(t, 0, "has 1 member")
+	if !growing.WaitOutput("was removed during this run", 2*harness.Patience()) || strings.Count(growing.Output(), "added the learner") != 1 {
+		t.Fatalf("the first run has not given up:\n%s", growing.Output())
+	}
 }

@@ -91,7 +91,8 @@ func TestLimit(t *testing.T) {
 	// The deleted keys count until they are compacted.
 	_, err = put(t, client, "/jobs/a", 0)
 	requireRefusal(t, "a put after the deletes", err)
-	chorad(t, s, "undo", "--prefix", "/jobs/", "--to-revision", "3", "--yes").Expect(t, 1, "space limit exceeded")
+	chorad(t, s, "undo", "--prefix", "/jobs/", "--to-revision", "3", "--yes").Expect(t, 1,
+		`space limit exceeded[^;]*\n.*Do not compact yet.* Raise the limit`)
 	_, err = client.Compact(ctx(t), mustPut(t, client, "/other", 0), clientv3.WithCompactPhysical())
 	harness.Must(t, err)
 	mustPut(t, client, "/jobs/a", 900_000)

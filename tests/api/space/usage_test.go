@@ -102,4 +102,7 @@ func TestDoctorNamesWhatFillsTheDatabase(t *testing.T) {
 	if strings.Contains(out, neverCompacted) {
 		t.Errorf("one cause has two findings:\n%s", out)
 	}
+	s.Etcdctl("del", "/chora/config/0").Expect(t, 0, "^1\n")
+	chorad(t, s, "undo", "--prefix", "/chora/config/", "--to-revision", "21", "--yes").Expect(t, 1,
+		`(?s)database space exceeded.*Do not compact yet.* Raise the quota`)
 }

@@ -30,6 +30,7 @@ func newHost(t *testing.T, image, options string) *harness.Container {
 	harness.Docker(t, "cp", os.Getenv("TARBALL"), host.ID+":/download.tar.gz")
 	host.Shell(`tar -xzf download.tar.gz; cd chorad-*; sha256sum -cs SHA256SUMS
 		for name in glibc openssl grpc curl lmdb wslay; do grep "^$name " licenses/SOURCES; [ -s licenses/$name ]; done
+		grep -q 'Lesser General Public License' README; [ -s licenses/common-licenses/LGPL-2.1 ]
 		[ -s docs/upgrade.md ]; mv chorad etcd* /bin; rm -r /chorad-*; [ ! -e /lib ]; etcd --version`).Expect(t, 0, "chorad Version")
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -42,6 +43,19 @@ func newHost(t *testing.T, image, options string) *harness.Container {
 func TestChecksum(t *testing.T) {
 	dir, name := filepath.Split(os.Getenv("TARBALL"))
 	harness.Run(t, "env", "-C", dir, "LC_ALL=C", "sha256sum", "-c", "SHA256SUMS").Expect(t, 0, name+": OK")
+}
+
+// The service's user makes `cluster init` look up users and groups. The modules are FIFOs,
+// so the program would hang if it opened one.
+func TestLoadsNoModule(t *testing.T) {
+	t.Parallel()
+	host := newHost(t, newImage(t), "--network none")
+	host.Shell(`mkdir -p /run/systemd/system /lib /var/lib; mkfifo /lib/libnss_systemd.so.2
+		echo chorad:x:990:990::/var/lib/chorad:/bin/false >>/etc/passwd; echo chorad:x:990: >>/etc/group
+		for name in passwd group initgroups shadow hosts services protocols networks; do
+			echo "$name: systemd files"
+		done >/etc/nsswitch.conf
+		timeout -s KILL 50 chorad cluster init --name m1 --host localhost --dry-run`).Expect(t, 0, "starts the service")
 }
 
 // The hosts find each other through Docker's DNS server, and use TLS for everything.

@@ -107,14 +107,15 @@ func TestRecoveryFromOldCopyRaisesTerm(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, options())
 	old := copyDataDir(t, s)
-	for _, isForced := range []bool{false, true} {
+	// An increase of the revision restarts the member before its first election.
+	for _, flag := range []string{"--bump-revision=0", "--bump-revision=1000", "--force-new-cluster"} {
 		before := advance(t, s)
 		harness.Must(t, os.RemoveAll(s.DataDir))
 		harness.Must(t, os.CopyFS(s.DataDir, os.DirFS(old)))
-		if isForced {
-			s.AddArgs("--force-new-cluster")
+		if flag == "--force-new-cluster" {
+			s.AddArgs(flag)
 		} else {
-			harness.Run(t, s.Binary, "recover", "apply", "--confirm", "--data-dir", s.DataDir).Expect(t, 0, "")
+			harness.Run(t, s.Binary, "recover", "apply", "--confirm", flag, "--data-dir", s.DataDir).Expect(t, 0, "")
 		}
 		s.Restart(t)
 		requireHigherTerm(t, s, before)

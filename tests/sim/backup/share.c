@@ -89,6 +89,12 @@ SIM_WRAP(int, fstatat, int dir, const char *path, struct stat *st, int flags)
     return close(fd);
 }
 
+/* The disk keeps no owners, and a run must not depend on the user who starts it. */
+SIM_WRAP(void, objstore_act_as_owner, struct objstore *store)
+{
+    (void)store;
+}
+
 SIM_WRAP(int, objstore_dir_list, struct objstore *store,
          struct objstore_listing *listing, struct errmsg *msg)
 {

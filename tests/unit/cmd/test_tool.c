@@ -38,6 +38,11 @@ static void wrong_usage_is_refused(void **state)
                  "snapshot status requires exactly one argument");
     assert_fails(f, "check x", EXIT_BAD_USAGE,
                  "check takes no arguments besides flags");
+    assert_fails(f, "cluster restore --to-time 2026-01-31 12:00",
+                 EXIT_BAD_USAGE, "so 12:00 is unexpected");
+    assert_fails(f, "hashkv a b", EXIT_BAD_USAGE, "so b is unexpected");
+    assert_fails(f, "cluster join a secret", EXIT_BAD_USAGE, "but got 2.");
+    assert_null(strstr(f->err, "secret"));
     assert_fails(f, "check --nonsense", EXIT_BAD_USAGE,
                  "see chorad check --help");
     assert_fails(f, "hashkv --rev x y", EXIT_BAD_USAGE,
@@ -68,6 +73,17 @@ static void help_lists_the_flags_of_a_command(void **state)
 
 static void every_command_is_in_the_programs_help(void **state)
 {
+    static const char *const order[] = {
+        "chorad doctor\n",
+        "Set up and change",
+        "chorad cluster init\n",
+        "chorad backup list\n",
+        "Other commands:\n  chorad completion\n",
+        "Helm chart:\n  chorad cluster resize\n",
+        "chorad cluster enable-auth\n",
+        "\n\nRun a member:\n",
+        "\nMember:\n"};
+    const char *at;
     char *text = NULL;
     size_t len;
     FILE *out = open_memstream(&text, &len);
@@ -77,6 +93,11 @@ static void every_command_is_in_the_programs_help(void **state)
     assert_int_equal(fclose(out), 0);
     for (size_t i = 0; i < tool_command_count; i++)
         assert_non_null(strstr(text, tool_commands[i].name));
+    at = text;
+    for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
+        at = strstr(at, order[i]);
+        assert_non_null(at);
+    }
     free(text);
 }
 

@@ -146,7 +146,7 @@ static void a_log_that_is_gone_is_found(void **state)
     wal = tool_path(f, "m/member/wal");
     assert_int_equal(file_remove_tree(wal, NULL), 0);
     free(wal);
-    assert_found(f, "damaged: ");
+    assert_found(f, "first check again with --wal-dir");
     assert_non_null(strstr(f->out, "WAL: 0 segments"));
 }
 

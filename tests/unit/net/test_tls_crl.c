@@ -184,14 +184,12 @@ static void revoked_intermediates_are_refused(void **state)
     tls_pair_close(&between);
 }
 
-/* Another authority of the same name has signed it. */
-static void lists_have_to_be_signed(void **state)
+/* Another CA of the same name has signed the list, as after a rotation. */
+static void lists_of_a_replaced_ca_stay_in_force(void **state)
 {
     struct tls_settings server = tls_fixture_server(&tls_files);
     struct tls_request ca = tls_fixture_request("the CA", TLS_USE_CA);
     struct tls_pair other = {0};
-    struct errmsg msg = {""};
-    struct tls *tls;
     X509_CRL *crl;
 
     (void)state;
@@ -199,8 +197,10 @@ static void lists_have_to_be_signed(void **state)
     crl = make_crl(&other, "client.pem");
     write_crls("crl", false, &crl, 1);
     server.crl_file = tls_fixture_path(&tls_files, "crl");
-    assert_int_equal(tls_open(&server, FIXTURE_NOW, &tls, &msg), ERR_INVALID);
-    assert_non_null(strstr(msg.text, "is not signed by the trusted CA"));
+    assert_false(is_let_in(&server, "client"));
+    crl = make_crl(&other, "server.pem");
+    write_crls("crl", false, &crl, 1);
+    assert_true(is_let_in(&server, "client"));
     tls_pair_close(&other);
     /* By a name that isn't known it says nothing about ours. */
     ca.common_name = "another CA";
@@ -288,7 +288,7 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         TLS_TEST(revoked_ones_are_refused),
         TLS_TEST(revoked_intermediates_are_refused),
-        TLS_TEST(lists_have_to_be_signed),
+        TLS_TEST(lists_of_a_replaced_ca_stay_in_force),
         TLS_TEST(intermediates_lists_have_to_be_signed),
         TLS_TEST(open_sessions_can_be_asked_again),
     };

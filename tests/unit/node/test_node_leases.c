@@ -45,7 +45,10 @@ static int set_up(void **state)
     assert_int_equal(lessor_open(l->f->store, 1, &l->domain.lessor, &msg), 0);
     queue_init(&l->engine.reads.queue);
     queue_init(&l->engine.proposals.queue);
-    l->leases = (struct leases){.engine = &l->engine, .domain = &l->domain};
+    static struct auditor no_log;
+
+    l->leases = (struct leases){
+        .engine = &l->engine, .domain = &l->domain, .auditor = &no_log};
     leases_open(&l->leases);
     l->engine.role = RAFT_LEADER;
     l->engine.term = 1;

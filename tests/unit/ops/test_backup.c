@@ -210,6 +210,26 @@ static void test_plans(void **state)
     backup_catalog_close(&catalog);
 }
 
+static void test_only_a_pending_gap_advises_waiting(void **state)
+{
+    static const char *const backups[] = {"B5 S6-12 B30 S31-35",
+                                          "B5 S6-12 B30"};
+    const struct backup_target target = {BACKUP_TO_REVISION, 113};
+
+    (void)state;
+    for (int pending = 0; pending <= 1; pending++) {
+        struct backup_catalog catalog;
+        const struct backup_chain *chain;
+        struct errmsg msg;
+
+        assert_int_equal(backup_plan(build(&catalog, backups[pending]), target,
+                                     &chain, &msg),
+                         ERR_CORRUPT);
+        assert_int_equal(strstr(msg.text, "try again") != NULL, pending);
+        backup_catalog_close(&catalog);
+    }
+}
+
 static void require_expired(const char *objects, uint64_t cutoff_ms,
                             const char *want)
 {
@@ -374,6 +394,7 @@ int main(void)
         cmocka_unit_test(test_every_bit_flip_and_truncation_is_noticed),
         cmocka_unit_test(test_ranges),
         cmocka_unit_test(test_plans),
+        cmocka_unit_test(test_only_a_pending_gap_advises_waiting),
         cmocka_unit_test(test_retention),
         cmocka_unit_test(test_expiry_margin),
         cmocka_unit_test(test_pruning_never_shows_damage),

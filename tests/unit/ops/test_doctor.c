@@ -28,7 +28,7 @@ static void set_details(struct doctor_member *m, const char *changes)
         "\ninitial-cluster=m1=https://m1:2380,m2=https://m2:2380,m3=https://"
         "m3:2380"
         "\ninitial-advertise-peer-urls=%s\ncluster-dir=\ndiscovery-srv="
-        "\nbackup-url=s3://b\nbackup-s3-endpoint=\nbackup-encrypt-to=a,b",
+        "\nbackup-url=file:///b\nbackup-s3-endpoint=\nbackup-encrypt-to=a,b",
         changes, m->peer_urls.text);
     doctor_set_details(m, text);
 }
@@ -79,6 +79,8 @@ static void make_sound(void)
         [DOCTOR_PEER_EXPIRY] = NAN,
         [DOCTOR_PEER_CLIENT_EXPIRY] = NAN,
         [DOCTOR_PACKAGED] = 1,
+        [DOCTOR_SETTINGS_CHECKED] = 1,
+        [DOCTOR_BACKUP_DIR_USABLE] = 1,
         [DOCTOR_APPLIED] = 9000};
     static const struct doctor_listed listed[] = {
         {.id = 1}, {.id = 2}, {.id = 3}};
@@ -210,6 +212,14 @@ static const struct {
     {DOCTOR_SERVICE_DISABLED, 1, "warning service m2"},
     {DOCTOR_SERVICE_DISABLED, 2, "warning service m2"},
     {DOCTOR_BAD_TLS_FILES, 1, "warning restart m2"},
+    {DOCTOR_BAD_SETTINGS, 1, "warning restart m2"},
+    {DOCTOR_SETTINGS_CHECKED, 0, "settings-file"},
+    {DOCTOR_SETTINGS_CHECKED, NAN, "settings-file"},
+    {DOCTOR_CLIENT_CRL_DIGEST, 7, "warning revocation-lists"},
+    {DOCTOR_PEER_CRL_DIGEST, 7, "warning revocation-lists"},
+    {DOCTOR_CLIENT_CA_DIGEST, 7, "warning cas"},
+    {DOCTOR_PEER_CA_DIGEST, 7, "warning cas"},
+    {DOCTOR_PEER_CA_COUNT, 2, ""},
     {DOCTOR_SERVICE_DISABLED, NAN, "service"},
     {DOCTOR_BACKUP_LAG, 61, "critical backup"},
     {DOCTOR_BACKUP_VERIFIED, NOW_S - 6 * DAY_S, ""},
@@ -270,6 +280,9 @@ static void compares_settings(void **state)
         {"\nunsafe-no-fsync=true", "critical unsafe m1"},
         {"\nforce-new-cluster=true", "warning unsafe m1"},
         {"\nbackup-url=s3://c", "warning backup m1"},
+        {"\nproblem-settings-changed=ETCD_NAME", "warning settings-file m1"},
+        {"\nproblem-settings-changed=A\nproblem-settings-mistake=B",
+         "warning settings-file m1"},
         {"\nbackup-encrypt-to=b,a", ""},
         {"\nbackup-encrypt-to=a", "warning backup m1"},
         {"\nbackup-encrypt-to=", "warning backup m1"},
@@ -278,8 +291,7 @@ static void compares_settings(void **state)
          "warning tls warning authentication"},
         {"\ninitial-cluster=m1=https://m1:2380", "warning rejoin m1"},
         {"\ninitial-cluster=m2=https://m2:2380", "warning rejoin m1"},
-        {"\ninitial-advertise-peer-urls=https://m9:2380",
-         "warning peers m1 warning rejoin m1"},
+        {"\ninitial-advertise-peer-urls=https://m9:2380", "warning peers m1"},
         {"\ninitial-advertise-peer-urls=http://localhost:2380",
          "warning rejoin m1"},
     };
@@ -385,6 +397,14 @@ static void fits_the_remedy_to_the_facts(void **state)
     EXPECT_TEXT("ETCD_QUOTA_BACKEND_BYTES=2000000000", "!etcdctl compaction");
     m1->facts[DOCTOR_DB_SIZE] = m1->facts[DOCTOR_DB_IN_USE] = 900e6;
     m1->facts[DOCTOR_PUTS] = 1;
+    m1->facts[DOCTOR_HISTORY_BYTES] = NAN;
+    EXPECT_TEXT("etcdctl compaction", "!systemctl");
+    m1->facts[DOCTOR_DB_SIZE] = m1->facts[DOCTOR_DB_IN_USE] = 900e6;
+    m1->facts[DOCTOR_PUTS] = 1;
+    m1->facts[DOCTOR_HISTORY_BYTES] = 160;
+    EXPECT_TEXT("ETCD_QUOTA_BACKEND_BYTES", "!etcdctl compaction");
+    m1->facts[DOCTOR_DB_SIZE] = m1->facts[DOCTOR_DB_IN_USE] = 900e6;
+    m1->facts[DOCTOR_HISTORY_BYTES] = 200e6;
     EXPECT_TEXT("etcdctl compaction", "!systemctl");
     m1->facts[DOCTOR_DB_SIZE] = m1->facts[DOCTOR_DB_IN_USE] = 900e6;
     m2->facts[DOCTOR_QUOTA] = 8e9;
@@ -522,7 +542,8 @@ static void gives_managed_remedies(void **state)
     memset(strstr(m2->details.text, "dialed-1"), '_', 1);
     memset(strstr(m3->details.text, "dialed-1"), '_', 1);
     EXPECT_TEXT("ssh root@new 'chorad cluster set-address new --dir",
-                "/a b/chorad.env", "!etcdctl", "!--initial-cluster");
+                "set FLAG=VALUE --dir '/a b'", "!etcdctl",
+                "!--initial-cluster");
 }
 
 static void reports_checks_that_did_not_run(void **state)
@@ -541,6 +562,135 @@ static void reports_checks_that_did_not_run(void **state)
     m1->has_hash = false;
     cluster.no_hashes = doctor_text_of("HashKV timed out");
     EXPECT_TEXT("\"status\":\"incomplete\"");
+}
+
+static void finds_faults_that_show_later(void **state)
+{
+    (void)state;
+    make_sound();
+    m1->facts[DOCTOR_BACKUP_DIR_USABLE] = 0;
+    EXPECT_TEXT("if this member becomes the leader", "does not respond");
+    m1->facts[DOCTOR_BACKUP_DIR_USABLE] = NAN;
+    expect("backup");
+    for (size_t i = 0; i < 3; i++)
+        set_details(&cluster.members[i], "\nbackup-url=s3://b");
+    EXPECT_TEXT("\"status\":\"ok\"", "S3 only while it leads");
+    manage();
+    m1->facts[DOCTOR_NEXT_CA] = m2->facts[DOCTOR_PREVIOUS_CA] = 2;
+    EXPECT_TEXT("trusted on m1, m2.", "chorad cluster rotate-ca");
+    m1->facts[DOCTOR_PEER_CA_DIGEST] = 2;
+    expect("warning cas");
+    /* A member of an older release neither agrees nor differs. */
+    m1->facts[DOCTOR_CLIENT_CA_DIGEST] = m1->facts[DOCTOR_PEER_CA_DIGEST] = NAN;
+    m1->facts[DOCTOR_CLIENT_CRL_DIGEST] = m1->facts[DOCTOR_PEER_CRL_DIGEST] =
+        NAN;
+    m2->facts[DOCTOR_CLIENT_CRL_DIGEST] = m3->facts[DOCTOR_CLIENT_CRL_DIGEST] =
+        7;
+    expect("cas revocation-lists");
+    m1->facts[DOCTOR_MAX_FDS] = m2->facts[DOCTOR_BAD_SETTINGS] = 1;
+    EXPECT_TEXT("First solve the problem of m2", "!systemctl");
+}
+
+static void set_on_managed_m2(const char *setting)
+{
+    char text[256];
+
+    make_sound();
+    manage();
+    m2->facts[DOCTOR_PACKAGED] = m2->facts[DOCTOR_SETTINGS_CHECKED] = 1;
+    (void)snprintf(text, sizeof(text), "\ncluster-dir=/etc/chorad/cluster\n%s",
+                   setting);
+    set_details(m2, text);
+}
+
+static void changes_managed_settings_with_set(void **state)
+{
+    (void)state;
+    set_on_managed_m2("max-txn-ops=1");
+    EXPECT_TEXT("ssh root@m2 'chorad cluster set max-txn-ops=128'",
+                "!/etc/default");
+    /* An older release lacks the command. */
+    set_on_managed_m2("max-txn-ops=1");
+    m2->facts[DOCTOR_SETTINGS_CHECKED] = NAN;
+    EXPECT_TEXT("echo ETCD_MAX_TXN_OPS=128", "!cluster set ");
+    set_on_managed_m2("force-new-cluster=true");
+    EXPECT_TEXT("echo ETCD_FORCE_NEW_CLUSTER=false", "!cluster set ");
+}
+
+static void takes_a_refused_certificate_for_a_running_member(void **state)
+{
+    static const char *const errors[] = {
+        "SSL routines::certificate verify failed",
+        "SSL routines::tlsv1 alert unknown ca"};
+
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        make_sound();
+        m1->facts[DOCTOR_HAS_LEADER] = 0;
+        stop(m2);
+        stop(m3);
+        m2->error = m3->error = doctor_text_of(errors[i]);
+        EXPECT_TEXT("rotate-ca switch --force", "!recover inspect");
+    }
+}
+
+static void gives_one_finding_for_one_cause(void **state)
+{
+    (void)state;
+    make_sound();
+    for (int alarm = 0; alarm <= 1; alarm++) {
+        for (size_t i = 0; i < 3; i++)
+            cluster.members[i].facts[DOCTOR_QUOTA] = 301e6;
+        cluster.nospace_alarm = alarm;
+        expect(alarm ? "critical alarms"
+                     : "critical quota m1 critical quota m2 critical quota m3");
+    }
+    set_details(m2, "\nmax-txn-ops=2");
+    set_details(m3, "\nmax-txn-ops=3");
+    expect("warning settings m1");
+    m2->facts[DOCTOR_BACKUP_OK] = 0;
+    m2->facts[DOCTOR_BACKUP_FAILURES] = m2->facts[DOCTOR_BACKUP_LAG] = 99;
+    expect("critical backup m2");
+    m1->facts[DOCTOR_DISK_STALL] = 5;
+    m1->facts[DOCTOR_APPLIED] = 0;
+    expect("critical stall m1");
+
+    stop(m2);
+    stop(m3);
+    m1->facts[DOCTOR_HAS_LEADER] = 0;
+    m1->facts[DOCTOR_BACKUP_LAG] = 99;
+    EXPECT_TEXT("m2 does not respond", "!\"warning\"", "!credentials");
+    /* A firewall blocks both directions of m3. */
+    memset(strstr(m1->details.text, "dialed-3"), '_', 1);
+    memset(strstr(m2->details.text, "dialed-3"), '_', 1);
+    memset(strstr(m3->details.text, "dialed-1"), '_', 1);
+    memset(strstr(m3->details.text, "dialed-2"), '_', 1);
+    m3->facts[DOCTOR_HAS_LEADER] = m3->facts[DOCTOR_APPLIED] = 0;
+    expect("warning peers m3");
+}
+
+static void stop_local_member(bool has_process)
+{
+    manage();
+    stop(m3);
+    m3->is_local = true;
+    cluster.host = (struct doctor_host){.settings_file = "file",
+                                        .is_stopped = !has_process,
+                                        .remedy = "Mend it."};
+}
+
+static void uses_the_facts_of_its_host(void **state)
+{
+    (void)state;
+    make_sound();
+    stop_local_member(false);
+    cluster.host.obstacle = "It is broken.";
+    EXPECT_TEXT("not running. It is broken. 2 of 3", "Mend it.", "!systemctl");
+    stop_local_member(true);
+    EXPECT_TEXT("it is starting or it hangs", "!systemctl");
+    stop_local_member(false);
+    m3->unlisted = true;
+    EXPECT_TEXT("no longer lists it", "!Mend it.");
 }
 
 static void reads_metrics(void **state)
@@ -620,6 +770,11 @@ int main(void)
         cmocka_unit_test(checks_managed_hosts),
         cmocka_unit_test(gives_managed_remedies),
         cmocka_unit_test(reports_checks_that_did_not_run),
+        cmocka_unit_test(finds_faults_that_show_later),
+        cmocka_unit_test(changes_managed_settings_with_set),
+        cmocka_unit_test(takes_a_refused_certificate_for_a_running_member),
+        cmocka_unit_test(gives_one_finding_for_one_cause),
+        cmocka_unit_test(uses_the_facts_of_its_host),
         cmocka_unit_test(reads_metrics),
         cmocka_unit_test(registry_and_page_give_the_same_facts),
     };

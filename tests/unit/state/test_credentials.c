@@ -32,6 +32,20 @@ static void other_roles_are_no_records(void **state)
     assert_int_equal(revocation.number, 7);
 }
 
+static void a_record_names_its_ca_if_that_is_known(void **state)
+{
+    struct certificate_record record;
+
+    (void)state;
+    assert_true(certificate_parse_role(
+        bytes_of_string("client-cert:a:0:1:2:user:77"), &record));
+    assert_int_equal(record.ca_id, 77);
+    assert_int_equal(record.until_s, 2);
+    assert_true(certificate_parse_role(
+        bytes_of_string("client-cert:a:0:1:2:user"), &record));
+    assert_int_equal(record.ca_id, 0);
+}
+
 static void a_revocation_is_higher_even_if_the_clock_is_behind(void **state)
 {
     (void)state;
@@ -73,10 +87,38 @@ static void an_old_certificate_counts_while_it_is_used(void **state)
     certificate_table_close(&table);
 }
 
+/* The CA counts whether its certificate expires first or last. */
+static void an_old_ca_counts_while_it_is_used(void **state)
+{
+    const struct certificate_record new = {
+        .user = bytes_of_string("app"), .until_s = 200, .ca_id = 2};
+
+    (void)state;
+    for (uint64_t until_s = 100; until_s <= 300; until_s += 100) {
+        const struct certificate_record old = {
+            .user = new.user, .until_s = until_s, .ca_id = 1};
+        struct certificate_table table = {0};
+        uint64_t ca_id;
+
+        certificate_table_note_use(&table, &old, 1000);
+        for (uint64_t s = 0; s <= CERTIFICATE_REPLACED_S; s += 5) {
+            certificate_table_note_use(&table, &new, 1000 + s);
+            assert_true(certificate_entry_ca_in_use(table.entries, false,
+                                                    1000 + s, &ca_id));
+            assert_int_equal(ca_id, s < CERTIFICATE_REPLACED_S ? 0 : 2);
+        }
+        assert_false(
+            certificate_entry_ca_in_use(table.entries, false, 2000, &ca_id));
+        certificate_table_close(&table);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(other_roles_are_no_records),
+        cmocka_unit_test(an_old_ca_counts_while_it_is_used),
+        cmocka_unit_test(a_record_names_its_ca_if_that_is_known),
         cmocka_unit_test(a_revocation_is_higher_even_if_the_clock_is_behind),
         cmocka_unit_test(a_short_certificate_is_due_in_its_last_third),
         cmocka_unit_test(an_old_certificate_counts_while_it_is_used),

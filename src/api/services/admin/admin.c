@@ -15,6 +15,8 @@ struct admin_service *admin_service_open(void)
     list_init(&admin->base_calls.waiting);
     list_init(&admin->usage_calls.waiting);
     list_init(&admin->feature_calls.waiting);
+    for (size_t i = 0; i < AUDIT_CALLS_MAX; i++)
+        list_init(&admin->audit_calls[i].waiting);
     CHECK(pthread_mutex_init(&admin->health_lock, NULL) == 0);
     CHECK(pthread_mutex_init(&admin->snapshots_lock, NULL) == 0);
     CHECK(pthread_cond_init(&admin->snapshot_ended, NULL) == 0);

@@ -7,6 +7,8 @@
 
 #include <pthread.h>
 
+#define AUDIT_CALLS_MAX 8
+
 struct health_watch;
 
 struct admin_service {
@@ -22,6 +24,7 @@ struct admin_service {
     struct job_slot base_calls;
     struct job_slot usage_calls;
     struct job_slot feature_calls;
+    struct job_slot audit_calls[AUDIT_CALLS_MAX];
 };
 
 /* ---- snapshot_rpc.c: Maintenance.Snapshot ---- */

@@ -95,8 +95,6 @@ static void given_out(struct loop_task *task)
         respond_signed(a);
     } else {
         call_record_write(call, request);
-        call_log_slow(call, clock_mono_ns() - call->start_ns, request,
-                      request->body.len);
         rpc_reply(call, &request->body);
     }
 }

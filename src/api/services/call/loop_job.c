@@ -12,8 +12,6 @@ static void respond_job(struct loop_task *task)
     struct loop_job *job = container_of(task, struct loop_job, back);
     struct rpc_call *call = job->call;
 
-    call_log_slow(call, clock_mono_ns() - call->start_ns, NULL,
-                  job->body.len + job->behind);
     if (job->err < 0) {
         buf_close(&job->body);
         rpc_fail(call, job->err);

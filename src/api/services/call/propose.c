@@ -50,6 +50,18 @@ static bool was_overtaken_by_auth_change(const struct call_proposal *p)
                node_timeout_ns(services_of(p->call)->node);
 }
 
+/* The audit log gets such a write from the main loop, which knows its keys. A write can create
+ * a revision and still fail, if it exceeds the quota. audit_status.c records all other
+ * outcomes. */
+static bool has_written(const struct node_request *request)
+{
+    return request->revision != 0 ||
+           (request->err == 0 && (request->kind == REQUEST_DELETE_RANGE ||
+                                  request->kind == REQUEST_TXN ||
+                                  request->kind == REQUEST_LEASE_GRANT ||
+                                  request->kind == REQUEST_LEASE_REVOKE));
+}
+
 static void proposal_back(struct loop_task *task)
 {
     struct call_proposal *p = container_of(task, struct call_proposal, back);
@@ -61,6 +73,7 @@ static void proposal_back(struct loop_task *task)
         rpc_await_backlog(p->call, &p->backlog);
         return;
     }
+    p->call->is_audited = has_written(request);
     p->took_ns = clock_mono_ns() - p->start_ns;
     /* The latency histogram counts an applied request as a success, even if its
      * result is an error. */
@@ -73,12 +86,16 @@ static void proposal_done(struct node_request *request)
 {
     struct call_proposal *p =
         container_of(request, struct call_proposal, request);
+    struct node *node = services_of(p->call)->node;
 
+    if (node_has_audit_log(node) && has_written(request))
+        node_audit_write(node, &p->caller, request);
     rpc_post(p->call->shard, &p->back);
 }
 
 void call_proposal_refuse(struct call_proposal *p, int err)
 {
+    p->call->is_audited = false;
     p->request = (struct node_request){.err = err};
     p->took_ns = clock_mono_ns() - p->start_ns;
     p->done(p);
@@ -111,6 +128,12 @@ static void check_and_queue(struct backlog_wait *wait)
         call_proposal_refuse(p, ERR_REQUEST_TOO_LARGE);
         return;
     }
+    if (node_has_audit_log(services->node)) {
+        call_keep_user(p->call, &who);
+        p->caller = (struct node_caller){p->call->user, rpc_peer(p->call),
+                                         p->call->method->name};
+    }
+    p->request.revision = 0;
     p->request.user = auth_name(&who);
     p->request.auth_rev = who.rev;
     proposal_queue_add(p);
@@ -148,7 +171,6 @@ static void respond_proposal(struct call_proposal *p)
     size_t rest_len = request->rest != NULL ? request->rest->len : 0;
 
     call_record_write(call, request);
-    call_log_slow(call, p->took_ns, request, request->body.len + rest_len);
     if (rest_len > 0) {
         access_reply_remainder(call, NULL, &request->body, request->rest);
     } else if (request->err == 0) {

@@ -29,11 +29,6 @@ int range_response_read(struct rpc_call *call, struct mvcc_reader *reader,
     return err;
 }
 
-size_t range_response_len(const struct range_response *response)
-{
-    return response->out->len + response->rest.len;
-}
-
 static void reply_whole(struct rpc_call *call, struct range_response *response)
 {
     if (response->owns_out)

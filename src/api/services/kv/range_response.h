@@ -24,8 +24,6 @@ void range_response_begin(struct rpc_call *call,
 int range_response_read(struct rpc_call *call, struct mvcc_reader *reader,
                         const Etcdserverpb__RangeRequest *req,
                         struct range_response *response);
-/* Returns the size of the whole response in bytes. */
-size_t range_response_len(const struct range_response *response);
 /* Responds to the call, on its shard, and consumes `response`. */
 void range_response_reply(struct rpc_call *call, const struct access *access,
                           struct range_response *response);

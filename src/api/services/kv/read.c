@@ -29,16 +29,10 @@ struct read {
     struct range_response response;
 };
 
-static void observe_read(struct rpc_call *call, enum service_type type,
-                         size_t len, int err, uint64_t now_ns)
+static void observe_read(struct rpc_call *call, enum service_type type, int err,
+                         uint64_t now_ns)
 {
-    uint64_t took_ns = now_ns - call->start_ns;
-
-    call_observe(call, type, err == 0, took_ns);
-    call_log_slow_read(
-        call, type == SERVICE_RANGE ? "read-only range " : "read-only txn ",
-        took_ns, len, err);
-    call_log_slow(call, took_ns, NULL, len);
+    call_observe(call, type, err == 0, now_ns - call->start_ns);
 }
 
 static int permit_range(struct read *read)
@@ -129,8 +123,7 @@ static int read_wide(struct loop_job *job)
         err = read_range(read, reader, &now_ns);
         mvcc_reader_close(reader);
     }
-    job->behind = read->response.rest.len;
-    call_observe(call, SERVICE_RANGE, err == 0, now_ns - call->start_ns);
+    observe_read(call, SERVICE_RANGE, err, now_ns);
     return err;
 }
 
@@ -198,9 +191,7 @@ static int read_wide_txn(struct loop_job *job)
         err = read_txn(read, reader);
         mvcc_reader_close(reader);
     }
-    job->behind = read->response.rest.len;
-    call_observe(call, SERVICE_READONLY_TXN, err == 0,
-                 clock_mono_ns() - call->start_ns);
+    observe_read(call, SERVICE_READONLY_TXN, err, clock_mono_ns());
     return err;
 }
 
@@ -246,7 +237,6 @@ static void run_range(struct read *read)
     struct rpc_call *call = read->call;
     int err = permit_range(read);
     struct mvcc_budget budget;
-    size_t len = 0;
     uint64_t now_ns;
 
     range_response_begin(call, &read->response, rpc_scratch(call->shard),
@@ -265,9 +255,7 @@ static void run_range(struct read *read)
         start_wide(read, false);
         return;
     }
-    if (err == 0)
-        len = range_response_len(&read->response);
-    observe_read(call, SERVICE_RANGE, len, err, now_ns);
+    observe_read(call, SERVICE_RANGE, err, now_ns);
     if (err == 0)
         range_response_reply(call, &read->access, &read->response);
     else
@@ -292,8 +280,7 @@ static void run_txn(struct read *read)
         start_wide_txn(read);
         return;
     }
-    observe_read(call, SERVICE_READONLY_TXN,
-                 range_response_len(&read->response), err, clock_mono_ns());
+    observe_read(call, SERVICE_READONLY_TXN, err, clock_mono_ns());
     if (err == 0)
         range_response_reply(call, &read->access, &read->response);
     else
@@ -313,7 +300,7 @@ static void resume_read(struct read *read, int err)
     /* As in etcd, record the duration of a Range that failed at the barrier,
      * but not that of a transaction. */
     if (read->run == run_range)
-        observe_read(read->call, SERVICE_RANGE, 0, err, clock_mono_ns());
+        observe_read(read->call, SERVICE_RANGE, err, clock_mono_ns());
     rpc_fail(read->call, err);
 }
 

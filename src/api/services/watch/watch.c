@@ -73,10 +73,14 @@ static int64_t free_id(struct watch_stream *stream)
 
 /* Returns the cancel reason if the caller may not watch the range, or else
  * NULL. As in etcd, the reason is the full text of a gRPC status. */
-static const char *why_forbidden(const struct rpc_call *call, struct bytes key,
+static const char *why_forbidden(struct rpc_call *call, struct bytes key,
                                  struct bytes end, struct access *access)
 {
-    switch (access_range(call, key, end, access)) {
+    int err = access_range(call, key, end, access);
+
+    if (err < 0)
+        call_audit_refused_watch(call, key, end, err);
+    switch (err) {
     case 0:
         return NULL;
     case ERR_AUTH_TOKEN:

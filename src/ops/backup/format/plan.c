@@ -37,15 +37,23 @@ const char *backup_gap_text(const struct backup_range *range)
     }
 }
 
+const char *backup_gap_advice(const struct backup_range *range)
+{
+    return range->gap == BACKUP_GAP_PENDING ? "; a running cluster closes this "
+                                              "gap within seconds, so try again"
+                                            : "";
+}
+
 int backup_describe_gap(const struct backup_range *range, struct errmsg *msg)
 {
     return err_set(msg, ERR_CORRUPT,
                    "the backup has a gap after revision %" PRIu64
-                   " (%s): %s %s; to restore the last state before the gap, "
+                   " (%s): %s %s%s; to restore the last state before the gap, "
                    "use --to-index %" PRIu64,
                    range->to.revision, backup_time_text(range->to.time_ms).text,
                    backup_gap_text(range),
-                   backup_name_of(&range->after_gap).text, range->to.index);
+                   backup_name_of(&range->after_gap).text,
+                   backup_gap_advice(range), range->to.index);
 }
 
 static int refuse_target(const char *side, struct backup_mark limit,

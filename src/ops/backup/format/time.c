@@ -198,7 +198,7 @@ int backup_time_parse(const char *text, uint64_t now_ms, uint64_t *time_ms,
     else if (zone == NULL || !subtract_zone(zone, &ms))
         err = err_set(msg, ERR_INVALID,
                       "invalid time \"%.60s\": use a local time such as "
-                      "\"2026-01-31 12:00\", RFC 3339 such as "
+                      "2026-01-31T12:00, RFC 3339 such as "
                       "2026-01-31T12:00:00Z, or an age such as 15m, 7d or "
                       "\"2 hours ago\"",
                       text);

@@ -87,8 +87,12 @@ static int dir_sink_finish(struct byte_sink *base, struct errmsg *msg)
         return err;
     if (fsync(sink->fd) != 0)
         return err_errno(msg, errno, "fsync %s", sink->upload);
+    objstore_dir_enter(sink->store);
     err = publish_upload(sink, msg);
-    return err < 0 ? err : file_sync_dir(sink->dir, msg);
+    if (err == 0)
+        err = file_sync_dir(sink->dir, msg);
+    objstore_dir_leave(sink->store);
+    return err;
 }
 
 static void dir_sink_close(struct byte_sink *base)
@@ -97,7 +101,9 @@ static void dir_sink_close(struct byte_sink *base)
 
     if (sink->fd >= 0) {
         (void)close(sink->fd);
+        objstore_dir_enter(sink->store);
         (void)unlink(sink->upload);
+        objstore_dir_leave(sink->store);
     }
     free(sink->path);
     free(sink->dir);
@@ -114,7 +120,7 @@ int objstore_dir_check_root(const struct objstore *store, struct errmsg *msg)
         return err_set(
             msg, ERR_IO,
             "the backup directory %s is gone: mount it, or create it "
-            "again if it was deleted on purpose",
+            "if it is new or was deleted on purpose",
             store->location);
     return 0;
 }
@@ -135,6 +141,7 @@ static int dir_create(struct objstore *store, const char *name,
     sink->dir = mem_printf("%.*s", (int)(slash - sink->path), sink->path);
     sink->upload = mem_printf("%s/" DIR_UPLOAD_PREFIX "%016" PRIx64 "%s",
                               sink->dir, random_u64(), slash + 1);
+    objstore_dir_enter(store);
     err = objstore_dir_check_root(store, msg);
     if (err == 0)
         err = file_make_dirs(sink->dir, msg);
@@ -144,6 +151,7 @@ static int dir_create(struct objstore *store, const char *name,
         if (sink->fd < 0)
             err = err_errno(msg, errno, "create %s", sink->path);
     }
+    objstore_dir_leave(store);
     if (err < 0) {
         dir_sink_close(&sink->base);
         /* Callers would take these two codes to mean that the object itself
@@ -200,12 +208,14 @@ static int dir_read(struct objstore *store, const char *name,
     source->base = (struct byte_source){dir_source_read, dir_source_close};
     source->store = store;
     source->path = mem_printf("%s/%s", store->location, name);
+    objstore_dir_enter(store);
     /* Without O_NONBLOCK, opening a FIFO would block. */
     source->fd = open(source->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (source->fd < 0 || fstat(source->fd, &st) != 0)
         err = err_errno(msg, errno, "open %s", source->path);
     else if (!S_ISREG(st.st_mode))
         err = err_set(msg, ERR_IO, "%s is not a regular file", source->path);
+    objstore_dir_leave(store);
     if (err < 0) {
         dir_source_close(&source->base);
         return err;
@@ -222,8 +232,10 @@ static int dir_remove(struct objstore *store, const char *name,
     char *path = mem_printf("%s/%s", store->location, name);
     int err = 0;
 
+    objstore_dir_enter(store);
     if (unlink(path) != 0 && errno != ENOENT)
         err = err_errno(msg, errno, "delete %s", path);
+    objstore_dir_leave(store);
     free(path);
     return err;
 }

@@ -10,6 +10,11 @@
 #define DIR_UPLOAD_PREFIX ".upload-"
 #define DIR_UPLOAD_PREFIX_LEN (sizeof(DIR_UPLOAD_PREFIX) - 1 + 16)
 
+/* Every system call that takes a path in the directory must be between these two. They
+ * affect only the calling thread, and do not nest. */
+void objstore_dir_enter(const struct objstore *store);
+void objstore_dir_leave(const struct objstore *store);
+
 /* Implements objstore_require_directory. */
 int objstore_dir_check_root(const struct objstore *store, struct errmsg *msg);
 int objstore_dir_list(struct objstore *store, struct objstore_listing *listing,

@@ -137,13 +137,18 @@ static int walk_name(struct dir_walk *walk, const char *name,
 {
     char *path = mem_printf("%s/%s", walk->store->location, name);
     struct stat st;
+    bool is_object = false;
     int err = 0;
 
+    objstore_dir_enter(walk->store);
     if (path[strlen(path) - 1] == '/')
         err = walk_directory(walk, name, path, msg);
     else if (stat(path, &st) != 0)
         err = errno == ENOENT ? 0 : err_errno(msg, errno, "stat %s", path);
-    else if (S_ISREG(st.st_mode))
+    else
+        is_object = S_ISREG(st.st_mode);
+    objstore_dir_leave(walk->store);
+    if (is_object)
         objstore_listing_offer(walk->listing, name, (uint64_t)st.st_size);
     free(path);
     return err;
@@ -174,7 +179,11 @@ int objstore_dir_list(struct objstore *store, struct objstore_listing *listing,
     int err =
         run_walk(&(struct dir_walk){.store = store, .listing = listing}, msg);
 
-    return err < 0 ? err : objstore_dir_check_root(store, msg);
+    objstore_dir_enter(store);
+    if (err == 0)
+        err = objstore_dir_check_root(store, msg);
+    objstore_dir_leave(store);
+    return err;
 }
 
 int objstore_dir_abort_uploads(struct objstore *store, const char *prefix,

@@ -4,6 +4,8 @@
 
 #include "chorad/objstore.h"
 
+#include <sys/types.h>
+
 struct objstore_listing {
     const char *prefix;
     const char *after;
@@ -36,6 +38,8 @@ struct objstore {
     const char *location; /* the part of `url` after "://" */
     atomic_bool canceled;
     bool requires_directory;
+    uid_t owner_uid; /* see objstore_act_as_owner; 0: the process's own user */
+    gid_t owner_gid;
     struct s3 *s3;
 };
 

@@ -4,7 +4,7 @@
 # for them, and checks that the findings go away. TestDoctorRemedies calls the scenarios.
 
 diagnose() {
-    on admin 'chorad doctor >report || true; cat report'
+    on "${operator-}" 'chorad doctor >report || true; cat report'
 }
 
 # finds PATTERN: waits for a finding, and stores its lines in the file "finding".
@@ -32,7 +32,7 @@ lacks_finding() {
 cures() {
     at "doctor.sh: $1"
     eventually has_command "$1"
-    retry "$SANDBOX/remedy.sh" admin
+    retry "$SANDBOX/remedy.sh" "$operator"
     eventually lacks_finding "$1"
 }
 
@@ -85,6 +85,10 @@ scenario_settings() {
     local host
     configure m2 ETCD_UNSAFE_NO_FSYNC=true ETCD_ELECTION_TIMEOUT=900 ETCD_HEARTBEAT_INTERVAL=50
     cures 'unsafe on m2'
+    ssh m3 '(echo; echo ETCD_MAX_TXN_OPS=many) >>/etc/default/chorad'
+    finds 'restart on m3: .*ETCD_MAX_TXN_OPS'
+    ssh m3 sed -i /=many/d /etc/default/chorad
+    eventually lacks_finding restart
     cures 'settings on m2: .*--election-timeout=900'
 
     ssh m1 'mkdir -p /etc/systemd/system/chorad.service.d
@@ -105,7 +109,7 @@ scenario_space() {
     eventually lacks_finding quota
     on admin "for i in {1..7}; do head -c 490000 /dev/zero | etcdctl put /live\$i; done
         etcdctl compaction --physical \$(etcdctl put /small 1 -w fields | awk '/Revision/ { print \$3 }')"
-    cures 'quota on m1: .*--quota-backend-bytes'
+    cures 'quota on m1[^:]*: .*--quota-backend-bytes'
 
     ssh m3 'systemctl stop chorad
         mv /var/lib/chorad /var/lib/moved
@@ -119,7 +123,7 @@ scenario_space() {
     printed '^CRITICAL disk'
     ssh m3 'rm /var/lib/chorad/filler; touch /var/lib/chorad/{1..900}'
     finds 'disk on m3: .* free inodes'
-    finds 'file-system on m3: .*tmpfs'
+    finds 'file-system on [^:]*m3: .*tmpfs'
     ssh m3 rm -r /var/lib/chorad/member
     finds 'disk on m3: .*is gone'
 }
@@ -142,4 +146,23 @@ scenario_certificates() {
     ssh m2 systemctl kill --signal HUP chorad
     cures 'client-certificate: .*expires in 5.0 days'
     cures 'certificates on m2: .*expires in 5.0 days'
+}
+
+# The doctor runs on m1 of a managed cluster.
+scenario_managed() {
+    local host
+    managed_cluster
+    for host in m2 m3; do on admin "ssh m1 chorad cluster invite $host | ssh $host chorad cluster join --host $host"; done
+    on m2 'chorad cluster set max-txn-ops=16'
+    finds 'settings on m2: .*chorad cluster set max-txn-ops=128'
+    cures 'settings on m2'
+    on m2 'chorad cluster set max-txn-ops=128'
+    printed 'No other host differs'
+
+    on m1 'systemctl stop chorad; mv /etc/default/chorad saved'
+    finds 'quorum on m1: .*lacks ETCD_CLUSTER_DIR'
+    on m1 'mv saved /etc/default/chorad; echo ETCD_MAX_TXN_OPS=many >>/etc/default/chorad'
+    finds 'quorum on m1: .*ETCD_MAX_TXN_OPS.*chorad cluster set'
+    on m1 'chorad cluster set max-txn-ops='
+    eventually lacks_finding quorum
 }

@@ -61,17 +61,21 @@ start_together() {
     together "$SANDBOX/command.sh" "$@"
 }
 
+# leads NAME: moves the leadership to that member.
+leads() {
+    eventually on $operator "etcdctl move-leader \$(etcdctl member list | awk -F ', ' '\$3 == \"$1\" { print \$1 }')"
+}
+
 # change_member promote|remove NAME
 change_member() {
     eventually on $operator "ETCDCTL_USER=root:\$(cat certs/root-password) etcdctl member $1 \$(etcdctl member list | awk -F ', ' '\$3 == \"$2\" { print \$1 }')"
 }
 
-# Leaves the hand-built members stopped, each with a snapshot and its WAL in /var/lib/chorad-wal.
+# Saves a snapshot on admin, and leaves the hand-built members stopped, each with its WAL in /var/lib/chorad-wal.
 snapshot_and_separate_wal() {
     local host
     on admin 'ETCDCTL_ENDPOINTS=https://m1:2379 etcdctl snapshot save backup.db; etcdctl put /state later'
     for host in m1 m2 m3; do
-        on admin "scp backup.db root@$host:"
         on $host 'systemctl stop chorad
             rm -r /var/lib/chorad.old
             mv /var/lib/chorad/member/wal /var/lib/chorad-wal
@@ -186,4 +190,56 @@ new_single_member() {
 etcd_opens_export() {
     ssh admin etcd-3.7 --data-dir /var/lib/etcd >>"$SANDBOX/admin/background.log" 2>&1 &
     holds /state exported
+}
+
+# lose_only_wal HOST COMMAND: the command starts a single member, which writes a key and loses its WAL.
+lose_only_wal() {
+    on "$1" "$2
+        etcdctl put /state saved
+        systemctl stop chorad
+        rm -r /var/lib/chorad/member/wal"
+}
+
+# An S3 server on admin, with the bucket and the keys of backup-s3.md. The variable takes the place of Amazon S3.
+s3_bucket() {
+    mkdir -p "$SANDBOX"/s3/{objects/example-backups,metadata}
+    ssh admin "'$TOOLS/versitygw' 10.0.0.9:7070 '$SANDBOX'/s3/{objects,metadata} eu-west-1 EXAMPLEID example-secret" \
+        >>"$SANDBOX/admin/background.log" 2>&1 &
+    export AWS_ENDPOINT_URL=http://10.0.0.9:7070
+    eventually ssh admin curl -fsS $AWS_ENDPOINT_URL/health
+}
+
+# uses_s3_bucket HOST...
+uses_s3_bucket() {
+    local host
+    for host in "$@"; do ssh "$host" "echo AWS_ENDPOINT_URL=$AWS_ENDPOINT_URL >>/etc/default/chorad"; done
+}
+
+# Debian's Prometheus on admin, and the rules of chorad's package on m1.
+prometheus_package() {
+    ln -s "$TOOLS/prometheus" "$TOOLS/promtool" "$SANDBOX/bin"
+    ssh admin mkdir /etc/prometheus
+    ssh m1 "mount -t tmpfs tmpfs /usr/share/doc
+        install -D -t /usr/share/doc/chorad/examples '$REPOSITORY/packaging/prometheus/alerts.yml'"
+}
+
+# A host on which the package has not created its user yet. useradd writes to /var/log.
+without_service_user() {
+    ssh "$1" "sed -i /^chorad:/d /etc/passwd /etc/group; mount -t tmpfs tmpfs /var/log"
+}
+
+# Replaces the hand-built cluster by one without TLS and authentication.
+plain_cluster() {
+    local host
+    new_hosts m1 m2 m3
+    for host in m1 m2 m3; do
+        ssh $host "printf '%s\n' ETCD_NAME=$host ETCD_INITIAL_CLUSTER=m1=http://m1:2380,m2=http://m2:2380,m3=http://m3:2380 \
+            ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 ETCD_ADVERTISE_CLIENT_URLS=http://$host:2379 \
+            ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380 ETCD_INITIAL_ADVERTISE_PEER_URLS=http://$host:2380 >/etc/default/chorad"
+    done
+    start_together m1 m2 m3
+    on admin 'rm -r certs
+        unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY
+        export ETCDCTL_ENDPOINTS=http://m1:2379,http://m2:2379,http://m3:2379'
+    voters 3
 }

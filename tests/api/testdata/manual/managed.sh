@@ -20,9 +20,9 @@ managed_cluster() {
     use_managed
 }
 
-# Writes through m1 until writes_continued.
+# start_writes [VARIABLE=VALUE]: writes through m1 until writes_continued.
 start_writes() {
-    ssh m1 '. /etc/chorad/etcdctl.env
+    ssh m1 '. /etc/chorad/etcdctl.env; '"${1-}"'
         while [ ! -e stop ]; do
             etcdctl put /written 1 >>written 2>>failed || echo failed >>failed
             sleep 0.1
@@ -30,10 +30,59 @@ start_writes() {
     writer=$!
 }
 
+# The same through whichever of m1, m2 and m3 runs.
+start_writes_to_all() {
+    start_writes ETCDCTL_ENDPOINTS=https://m1:2379,https://m2:2379,https://m3:2379
+}
+
 writes_continued() {
     ssh m1 touch stop
     wait "$writer"
-    ssh m1 'cat failed; [ -s written ] && ! grep -qx failed failed'
+    ssh m1 'cat failed; [ -s written ] && ! grep -qx failed failed && rm stop written failed'
+}
+
+# has_quota BYTES HOST...
+has_quota() {
+    local host
+    for host in "${@:2}"; do
+        on "$host" 'chorad space -w json'
+        printed "\"quota_bytes\": *$1[,}]"
+    done
+}
+
+# "chorad cluster set" repeats no restart, finishes an interrupted change, returns to the old
+# settings, keeps the quorum, and corrects the settings of a stopped member.
+set_is_guarded() {
+    on m2 'chorad cluster set quota-backend-bytes=8GiB'
+    printed 'm2 already runs with these settings'
+    on m2 'sed -i s/=8589934592/=4294967296/ /etc/default/chorad; chorad cluster set quota-backend-bytes=4GiB'
+    has_quota 4294967296 m2
+    on m2 'cp /etc/default/chorad before
+        ! chorad cluster set listen-metrics-urls=http://127.0.0.1:2380 quota-backend-bytes=1GiB'
+    printed 'm2 is healthy again with the old settings'
+    has_quota 4294967296 m2
+    on m2 '! chorad cluster set quota-backend-bytes=1kB'
+    printed 'would soon stop all writes'
+    on m2 'echo ETCD_MAX_WALS=9 >>/etc/default/chorad'
+    eventually on m2 'grep ETCD_MAX_WALS <(chorad doctor)'
+    on m2 '! chorad cluster set max-txn-ops=300'
+    printed 'ETCD_MAX_WALS was edited'
+    on m2 'cp before /etc/default/chorad'
+    eventually on m2 '! grep ETCD_MAX_WALS <(chorad doctor)'
+    on m3 'systemctl stop chorad; echo ETCD_MAX_TXN_OPS=many >>/etc/default/chorad'
+    on m2 '! chorad cluster set quota-backend-bytes=8GiB'
+    printed 'would leave 1 of 3 voters'
+    on m2 'cmp before /etc/default/chorad'
+    on m3 'chorad cluster set max-txn-ops='
+    on m2 'chorad cluster set quota-backend-bytes=8GiB'
+    managed_voters 3
+}
+
+# After a rotation, m1 has the application's folders from before and after it.
+only_new_folder_works() {
+    on m1 '(. shop/etcdctl.env; etcdctl put /shop/key 1)
+        cp shop/ca.pem old-shop
+        (. old-shop/etcdctl.env; ! etcdctl put /shop/key 2 --dial-timeout 1s --command-timeout 1s)'
 }
 
 # managed_voters N: checks the membership without waiting, because the commands wait.
@@ -89,14 +138,16 @@ serves_at() {
     printed ", $1, https://$2:2380, https://$2:2379,"
 }
 
-# Saves a snapshot of etcd 3.5, without authentication, as etcd.db on m1.
-etcd_snapshot() {
-    on admin 'etcd-3.5 --data-dir etcd >etcd.log 2>&1 &
-        until etcdctl put /state saved; do sleep 0.1; done
-        etcdctl snapshot save etcd.db
-        kill $!
-        wait $! || true
-        scp etcd.db root@m1:'
+# Starts etcd 3.5 on admin, with one key and without authentication.
+single_etcd() {
+    ssh admin exec etcd-3.5 --data-dir etcd >>"$SANDBOX/admin/background.log" 2>&1 &
+    etcd_pid=$!
+    eventually on admin 'etcdctl put /state saved'
+}
+
+stop_single_etcd() {
+    kill "$etcd_pid"
+    wait "$etcd_pid" || true
 }
 
 # A command without flags reaches the server at the default endpoint, not m1's stopped member.

@@ -9,7 +9,7 @@ set -euo pipefail
 
 here=$(dirname "${BASH_SOURCE[0]}")
 export PATH=$SANDBOX/bin:/usr/sbin:/usr/bin:/sbin:/bin
-unset "${!ETCDCTL_@}" http_proxy https_proxy HTTP_PROXY HTTPS_PROXY all_proxy ALL_PROXY
+unset "${!ETCDCTL_@}" "${!AWS_@}" http_proxy https_proxy HTTP_PROXY HTTPS_PROXY all_proxy ALL_PROXY
 position=setup
 
 report() {

@@ -78,13 +78,17 @@ run_systemctl() {
     'start chorad' | 'enable --now chorad') start_service ;;
     'start --no-block chorad') start_service --no-block ;;
     'stop chorad' | 'disable --now chorad' | 'disable --now etcd') stop_service ;;
-    'enable --now etcd')
+    'enable --now etcd' | 'enable --now --no-block etcd')
         sh /etc/etcd.service >>"$state/service.log" 2>&1 </dev/null &
         echo $! >"$state/service.pid"
         ;;
+    'restart prometheus')
+        prometheus --config.file /etc/prometheus/prometheus.yml --storage.tsdb.path /var/lib/prometheus \
+            >>"$state/service.log" 2>&1 </dev/null &
+        ;;
     'restart chorad') stop_service; start_service ;;
     'kill --signal HUP chorad') kill -HUP "$(<"$state/service.pid")" ;;
-    daemon-reload | 'enable chorad' | 'disable chorad') ;;
+    daemon-reload | 'reset-failed chorad' | 'enable chorad' | 'disable chorad') ;;
     *) fail "the stand-in does not support: $*" ;;
     esac
 }

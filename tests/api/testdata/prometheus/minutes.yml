@@ -300,6 +300,20 @@ tests:
         exp_samples: []
       - {expr: *ChoradBackupNotOK, eval_time: 33m, exp_samples: [{labels: '{job="chorad"}', value: 1}]}
       - {expr: *ChoradBackupNotOK, eval_time: 39m, exp_samples: []}
+  - name: ChoradAuditLogGap
+    interval: 1m
+    input_series:
+      - {series: 'chorad_audit_dropped_lines_total{job="chorad", instance="a", kind="puts"}', values: 0x29 7x30}
+      - {series: 'chorad_audit_dropped_lines_total{job="chorad", instance="a", kind="deletes"}', values: 0x60}
+      # This member loses a line before its first scrape.
+      - {series: 'chorad_audit_dropped_lines_total{job="chorad", instance="b", kind="admin"}', values: 1x60}
+    promql_expr_test:
+      - expr: &ChoradAuditLogGap 'sum without (alertname, alertstate, severity) (ALERTS{alertname="ChoradAuditLogGap", alertstate="firing"})'
+        eval_time: 2m
+        exp_samples: [{labels: '{job="chorad", instance="b"}', value: 1}]
+      - {expr: *ChoradAuditLogGap, eval_time: 29m, exp_samples: []}
+      - {expr: *ChoradAuditLogGap, eval_time: 31m, exp_samples: [{labels: '{job="chorad", instance="a"}', value: 1}]}
+      - {expr: *ChoradAuditLogGap, eval_time: 45m, exp_samples: []}
   - name: ChoradBackupGap
     interval: 1m
     input_series:

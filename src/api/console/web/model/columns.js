@@ -1,5 +1,6 @@
 // Decides how the table view presents its columns: which come first, their text and their width.
 import { nameIn } from "./listing.js";
+import { HEALTH } from "./services.js";
 import { cellIn, columnName } from "./table.js";
 
 /** @typedef {import("./table.js").Row} Row */
@@ -72,8 +73,19 @@ export function defaultColumns(columns, rows, prefix) {
     return text === undefined || text === (row.folder ? nameIn(row.key, prefix).slice(0, -1) : nameIn(row.key, prefix));
   });
   const main = columns.filter((one) => one.main).slice(0, 2 * DEFAULT_COLUMNS).map((one) => one.name);
-  const others = main.filter((name) => !repeatsName(name));
+  const others = main.filter((name) => name === HEALTH || !repeatsName(name));
   return (others.length ? others : main).slice(0, DEFAULT_COLUMNS);
+}
+
+/**
+ * Whether each word is in the row's name or in one of its values.
+ * @param {Row} row @param {string[]} words in lower case @param {string} prefix
+ */
+export function hasWords(row, words, prefix) {
+  if (!words.length) return true;
+  const values = [...row.cells.values()].flatMap(({ text, members }) => (members?.size ? [...members.values()] : text));
+  const text = [nameIn(row.key, prefix), ...values].join(" ").toLowerCase();
+  return words.every((word) => text.includes(word));
 }
 
 /**

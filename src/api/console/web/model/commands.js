@@ -261,7 +261,7 @@ export const commands = {
   "alarm list": { takes: "", about: "list active alarms", run: () => alarms("GET") },
   "alarm disarm": { takes: "", about: "disarm all alarms", run: async () => alarms("DEACTIVATE") },
   compact: {
-    takes: "REVISION", about: "remove the history before a revision", least: 1, loss: true, flags: ["physical"],
+    takes: "REVISION", about: "remove the old revisions before a revision", least: 1, loss: true, flags: ["physical"],
     run: one(
       "kv/compaction", ([rev], { flags }) => ({ revision: rev, physical: flags.physical }),
       (_, [rev]) => [`compacted revision ${rev}`],

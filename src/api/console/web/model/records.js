@@ -14,7 +14,7 @@
  * @returns {RoleRecord | undefined} undefined for an ordinary role
  */
 export function recordOf(role) {
-  const issued = /^client-cert:(.+):(\d+):(\d+):(\d+):(user|gateway)$/s.exec(role);
+  const issued = /^client-cert:(.+):(\d+):(\d+):(\d+):(user|gateway)(?::\d+)?$/s.exec(role);
   if (issued) {
     const [, user, number, from, until, kind] = issued;
     return {

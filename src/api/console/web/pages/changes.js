@@ -1,26 +1,30 @@
-// What has changed below a prefix: between two revisions, or as it happens.
+// What has changed below a prefix: recently, between two revisions, or as it happens.
 import m from "mithril";
 import { own } from "../core/api.js";
 import { named, read, show, unnamed } from "../core/bytes.js";
-import { amend, here, place } from "../core/router.js";
+import { amend, here, href, place } from "../core/router.js";
 import { session } from "../core/session.js";
 import { bind } from "../core/shortcuts.js";
+import { Authors } from "../model/authors.js";
 import { get } from "../model/write.js";
 import { putBack } from "../model/putback.js";
 import { clock, digits, number, size } from "../model/units.js";
+import { authorCells, authorNotes, deletion, timeCell } from "../parts/author.js";
 import { Diff } from "../parts/diff.js";
 import { comparable } from "../parts/forms.js";
 import { askFor } from "../parts/form.js";
 import { forbidden } from "../parts/nomatch.js";
 import { complain, tell } from "../parts/notice.js";
 import { Live } from "./live.js";
+import { Recent } from "./recent.js";
 import { moveFocus } from "../parts/roving.js";
 import { texts } from "../texts.js";
+import { changeTexts } from "../texts_changes.js";
 
 /** @typedef {import("../model/putback.js").Changed} Changed */
 
 const MOST = 2000;
-const t = texts.changes;
+const t = changeTexts;
 const SPANS = [["5", 5], ["60", 60], ["1440", 1440]];
 
 /** The two values of a key that changed, side by side. attrs: one, from, to */
@@ -40,12 +44,13 @@ function Both({ attrs: { one, from, to } }) {
 }
 
 function Between() {
-  /** @type {Changed[]} */
+  /** @type {(Changed & import("../parts/author.js").Change)[]} */
   let found = [];
   let [of, from, to, next, running, lacks] = ["", 0, 0, /** @type {any} */ (null), false, false];
   /** @type {unknown} */
   let failure;
   let control = new AbortController();
+  let authors = new Authors({}, m.redraw);
 
   const more = async () => {
     const { signal } = control;
@@ -61,12 +66,13 @@ function Between() {
         if (!told) break;
         [from, to] = [told.from, told.to];
         found.push(...told.items.map((/** @type {any} */ one) => (
-          { key: unnamed(one, "k"), was: one.was, is: one.is, same: one.same ?? false }
+          { key: unnamed(one, "k"), was: one.was, is: one.is, same: one.same ?? false, mod: one.mod ?? 0, time: one.time }
         )));
         const after = unnamed(told, "next");
         next = after === undefined ? null : named("after", after);
         m.redraw();
       } while (next && found.length < MOST);
+      authors.find(found.map((one) => one.mod));
     } catch (error) {
       if (!signal.aborted) failure = error;
     }
@@ -78,10 +84,12 @@ function Between() {
     if (now === of) return;
     control.abort();
     control = new AbortController();
+    authors.close();
+    authors = new Authors({ prefix: place.params.in }, m.redraw);
     [of, found, next, failure, from, to] = [
       now, [], null, undefined, Number(place.params.from ?? 0), Number(place.params.to ?? 0),
     ];
-    if (from) more();
+    more();
   };
   const back = () => askFor({
     title: t.backTitle(found.length), go: t.back, loss: true,
@@ -101,11 +109,11 @@ function Between() {
   return {
     onremove: () => {
       control.abort();
+      authors.close();
       unbind();
     },
     view: () => {
       begin();
-      if (!from) return m(".empty", m("p.dim", t.welcome));
       if (lacks) return m(".empty", m("p", texts.lacks));
       if (failure) return m(".empty", m("p.bad[role=alert]", texts.explain(failure)));
       const chosen = found.find((one) => one.key === place.params.key) ?? found[0];
@@ -129,13 +137,15 @@ function Between() {
                   kind,
                 ),
                 m("span.cut.start.mono", { title: show(one.key) }, m("bdi[dir=ltr]", show(one.key))),
-                m("span.right.dim", one.same ? t.same : one.is ? size(one.is.size) : t.gone),
+                m("span.right.dim", one.same ? t.same : one.is ? size(one.is.size) : from > to ? t.absent : deletion(authors, one)),
+                m(".author", [m("span", number(one.mod)), timeCell(authors, one), authorCells(authors, one)]),
               ]);
             }),
             !found.length && !running && m("p.end.dim", { key: "none" }, forbidden(place.params.in) ?? t.none),
           ]),
           chosen && m(".body[tabindex=0]", { key: "=" + chosen.key }, m(Both, { one: chosen, from, to })),
         ]),
+        authorNotes(authors),
         m(".foot[role=status]", [
           running ? texts.loading : t.sum(found.length, number(from), number(to)),
           next && !running && m("button", { onclick: more }, texts.more), m(".gap"),
@@ -146,6 +156,17 @@ function Between() {
   };
 }
 
+/**
+ * Attributes of an input that shows a value of the URL. A redraw does not undo what is being typed.
+ * @param {string} value
+ */
+function showing(value) {
+  const update = (/** @type {any} */ { dom }) => {
+    if (dom.dataset.shown !== value) dom.value = dom.dataset.shown = value;
+  };
+  return { oncreate: update, onupdate: update };
+}
+
 export default function Changes() {
   /**
    * Goes to the revision there was so many minutes ago.
@@ -154,8 +175,8 @@ export default function Changes() {
   const since = async (minutes) => {
     const told = await own("times", { moments: [Date.now() - minutes * 60000] }).catch(() => null);
     if (told && !told.revs[0]) tell(t.known(clock(told.since.time)));
-    const rev = told?.revs?.[0] || told?.since?.rev || Math.max(1, session.compacted);
-    location.hash = here({ from: rev, to: "", key: "" });
+    const rev = told?.revs?.[0] || told?.since?.rev || 1;
+    location.hash = here({ from: Math.max(rev, session.compacted), to: "", key: "" });
   };
   const submit = (/** @type {any} */ event) => {
     event.preventDefault();
@@ -167,32 +188,36 @@ export default function Changes() {
   };
   return {
     view: () => {
-      const { live, in: prefix = "", from = "", to = "", key } = place.params;
-      const tab = (/** @type {boolean} */ isLive, /** @type {string} */ text) => m(
+      const { live, in: prefix = "", from = "", to = "", key, deletes } = place.params;
+      const shown = live ? t.live : Number(from) ? t.between : deletes ? t.deletes : t.recent;
+      const tab = (/** @type {string} */ text, /** @type {import("../core/router.js").Params} */ params) => m(
         "a.button.plain[role=tab]",
-        { href: here({ live: isLive ? 1 : "", key: "" }), "aria-selected": String(!!live === isLive) }, text,
+        { href: href("changes", { in: prefix, ...params }), "aria-selected": String(text === shown) }, text,
       );
       return m(".column", [
         m("form.bar", { onsubmit: submit }, [
-          m(".tabs[role=tablist]", [tab(false, t.between), tab(true, t.live)]),
+          m(".tabs[role=tablist]", [
+            tab(t.recent, {}), tab(t.deletes, { deletes: 1 }), tab(t.live, { live: 1 }),
+            shown === t.between && tab(t.between, { from, to }),
+          ]),
           m("input.mono.gap", {
             name: "prefix", "aria-label": t.below, placeholder: t.below, spellcheck: false,
-            value: show(live && key ? key : prefix),
-            onchange: (/** @type {any} */ event) => live && amend({ in: read(event.target.value), key: "" }),
+            ...showing(show(live && key ? key : prefix)),
+            onchange: (/** @type {any} */ event) => shown !== t.between && amend({ in: read(event.target.value), key: "" }),
           }),
           !live && [
             m(
               "label.row",
               [
                 m("span.dim", t.from),
-                m("input", { name: "from", inputmode: "numeric", size: 8, value: from }),
+                m("input", { name: "from", inputmode: "numeric", size: 8, ...showing(from) }),
               ],
             ),
             m("label.row", [
               m("span.dim", t.to),
               m(
                 "input",
-                { name: "to", inputmode: "numeric", size: 8, value: to, placeholder: texts.frame.now },
+                { name: "to", inputmode: "numeric", size: 8, ...showing(to), placeholder: texts.frame.now },
               ),
             ]),
             m("button.main", t.go),
@@ -201,9 +226,10 @@ export default function Changes() {
             )),
           ],
         ]),
-        live ? m(
+        [live ? m(
           Live, { key: `live ${prefix} ${key ?? ""}`, prefix, only: key },
-        ) : m(Between, { key: "between" }),
+        ) : shown === t.between ? m(Between, { key: "between" })
+          : m(Recent, { key: `${shown} ${prefix}`, prefix, deletesOnly: !!deletes })],
       ]);
     },
   };

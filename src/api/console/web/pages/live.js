@@ -3,17 +3,21 @@ import m from "mithril";
 import { show } from "../core/bytes.js";
 import { watch } from "../core/live.js";
 import { href } from "../core/router.js";
+import { Authors } from "../model/authors.js";
 import { previewText } from "../model/preview.js";
-import { clock, number, size } from "../model/units.js";
+import { number, size } from "../model/units.js";
+import { authorCells, authorNotes, deletion, timeCell } from "../parts/author.js";
 import { icon } from "../parts/icon.js";
 import { forbidden } from "../parts/nomatch.js";
 import { moveFocus } from "../parts/roving.js";
 import { texts } from "../texts.js";
+import { changeTexts } from "../texts_changes.js";
 
 /** @typedef {{n: number, at: number, kind: "put" | "delete" | "sum" | "compacted", key: string, mod: number, size?: number, version?: number, text?: string, value?: string}} Line */
 
 const MOST = 1000;
-const t = texts.changes;
+const LOOKUP_MS = 5000; // between searches of the audit logs
+const t = changeTexts;
 
 /** attrs: prefix, only (one key alone) */
 export function Live({ attrs: { prefix, only } }) {
@@ -40,6 +44,13 @@ export function Live({ attrs: { prefix, only } }) {
     }, 250);
   };
   const end = watch([only ? { key: only } : { prefix }], 0, take);
+  const authors = new Authors({ key: only, prefix }, m.redraw);
+  const isChange = (/** @type {Line} */ line) => line.kind === "put" || line.kind === "delete";
+  // Another member may not have recorded a change of the last second yet.
+  const lookups = setInterval(() => {
+    authors.find(lines.filter((line) => isChange(line) && line.at < Date.now() - 1000).map((line) => line.mod));
+    authors.prune();
+  }, LOOKUP_MS);
   const pause = () => {
     paused = !paused;
     if (!paused) [lines, held] = [[...held, ...lines].slice(0, MOST), []];
@@ -47,6 +58,8 @@ export function Live({ attrs: { prefix, only } }) {
   return {
     onremove: () => {
       end();
+      authors.close();
+      clearInterval(lookups);
       clearTimeout(timer);
     },
     view: () => {
@@ -72,16 +85,18 @@ export function Live({ attrs: { prefix, only } }) {
             "keys", { in: line.key.slice(0, line.key.lastIndexOf("/") + 1), key: line.key },
           ) : line.kind === "delete" ? href("history", { key: line.key }) : undefined,
         }, [
-          m("span.dim", clock(line.at).slice(-8)),
-          m("b", { class: { put: "ok", delete: "bad" }[line.kind] ?? "warn" }, t.events[line.kind]),
+          m("span.right", number(line.mod)),
+          timeCell(authors, { mod: line.mod, time: line.at }),
+          isChange(line) ? authorCells(authors, line) : [m("span"), m("span")],
+          m("b", { class: { put: "ok", delete: "bad" }[line.kind] ?? "warn" }, line.kind === "delete" ? deletion(authors, line) : t.events[line.kind]),
           m("span.cut.start.mono", { title: show(line.key) }, m("bdi[dir=ltr]", line.text ?? show(line.key))),
           m("span.preview.cut.mono", { title: line.value }, line.value),
-          m("span.right.dim", line.kind === "put" ? size(line.size) : ""),
-          m("span.right.dim", number(line.mod)),
+          m("span.size.right.dim", line.kind === "put" ? size(line.size) : ""),
         ])) : m(
           ".empty.dim", { key: "none" },
           m("p", forbidden(only ?? prefix) ?? [t.waiting, " ", (only ?? prefix) ? m("code", show(only ?? prefix)) : texts.keys.root]),
         )),
+        authorNotes(authors),
       ]);
     },
   };

@@ -1,10 +1,12 @@
 // A prefix as a table: which columns, and by which the rows are sorted, is in the URL.
 import m from "mithril";
+import { fromText, toText } from "../core/bytes.js";
 import { watch } from "../core/live.js";
-import { here, href, place } from "../core/router.js";
+import { amend, here, href, place } from "../core/router.js";
 import { bind } from "../core/shortcuts.js";
-import { defaultColumns } from "../model/columns.js";
+import { defaultColumns, hasWords } from "../model/columns.js";
 import { above, nameIn } from "../model/listing.js";
+import { healthFirst, isService, lacksHealth } from "../model/services.js";
 import { MOST, Table, cellIn, columnName } from "../model/table.js";
 import { layOut, rowCells } from "../parts/cells.js";
 import { icon } from "../parts/icon.js";
@@ -31,6 +33,7 @@ export default function TablePage() {
   let stop = () => {};
   /** @type {Row[]} */
   let rows = [];
+  let [services, down] = [0, 0]; // among all rows
   /** @type {{name: string, main: boolean}[]} */
   let columns = [];
   /** @type {import("../parts/cells.js").Column[]} */
@@ -38,12 +41,17 @@ export default function TablePage() {
 
   /** The rows as they are to be seen. */
   const arrange = () => {
-    const { in: prefix = "", sort = "", cols } = place.params;
+    const { in: prefix = "", sort = "", cols, filter = "", missing } = place.params;
     const at = rows[cursor]?.key;
     const name = sort.replace(/^[-+]/, "");
     const turn = sort.startsWith("-") ? -1 : 1;
-    columns = table.columns();
     rows = [...table.rows.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+    columns = healthFirst(table.columns(), rows);
+    [services, down] = [rows.filter(isService).length, rows.filter(lacksHealth).length];
+    // The columns fit all rows, so that they do not move while a filter is typed.
+    layout = layOut(rows, cols === undefined ? defaultColumns(columns, rows, prefix) : split(cols), prefix);
+    const words = (toText(filter) ?? "").toLowerCase().split(" ").filter(Boolean);
+    rows = rows.filter((row) => (!missing || lacksHealth(row)) && hasWords(row, words, prefix));
     if (sort) {
       const by = new Map(rows.map((row) => [row, cellIn(row, name).text]));
       rows.sort((a, b) => {
@@ -53,7 +61,6 @@ export default function TablePage() {
       });
     }
     cursor = at === undefined ? -1 : rows.findIndex((row) => row.key === at);
-    layout = layOut(rows, cols === undefined ? defaultColumns(columns, rows, prefix) : split(cols), prefix);
   };
   const change = () => {
     drawn ||= setTimeout(() => {
@@ -63,7 +70,7 @@ export default function TablePage() {
     }, 100);
   };
   const open = () => {
-    const { in: prefix = "", sep = "/", rev = "", sort = "", cols } = place.params;
+    const { in: prefix = "", sep = "/", rev = "", sort = "", cols, filter, missing } = place.params;
     const now = JSON.stringify([prefix, sep, rev]);
     if (now !== of) {
       of = now;
@@ -75,11 +82,11 @@ export default function TablePage() {
         if (mine === table && !rev && mine.loaded) stop = watch([{ prefix }], mine.rev + 1, (event) => mine.take(event));
       });
     }
-    const arrangement = JSON.stringify([sort, cols]);
+    const arrangement = JSON.stringify([sort, cols, filter, missing]);
     if (arrangement !== sorted) arrange();
     sorted = arrangement;
-    // Sorted are all rows that there can be, not just the first.
-    if (sort && table.next !== undefined && !table.full) table.more(MOST);
+    // Sorted, filtered and counted are all rows that there can be, not just the first.
+    if ((sort || filter || missing || services) && table.next !== undefined && !table.full) table.more(MOST);
   };
   const unbind = bind({ r: () => {
     of = "";
@@ -114,6 +121,13 @@ export default function TablePage() {
       title: columnName(name) || t.value,
     }, [label, up ? " ↑" : down ? " ↓" : "", sharedPart(column)]);
   };
+  const healthButton = () => {
+    const { missing } = place.params;
+    return (services > 0 || missing) && m("button.services", {
+      class: down ? "bad" : "ok", "aria-pressed": String(!!missing), title: t.onlyMissing,
+      onclick: () => { location.hash = here({ missing: missing ? "" : 1 }); },
+    }, t.withoutHealth(down, services));
+  };
 
   return {
     onremove: () => {
@@ -130,12 +144,18 @@ export default function TablePage() {
       const width = layout.reduce((sum, { min }) => sum + min + GAP_PX, EDGES_PX);
       const folders = ["", ...above(prefix, sep), ...(prefix ? [prefix] : [])];
       return m(".column", [
-        m(".bar", [
+        m(".bar.tools", [
           m("nav.crumbs", { "aria-label": texts.keys.crumbs }, folders.map((key, i) => m(
-            "a", { key, href: here({ in: key, cols: "", sort: "" }) },
+            "a", { key, href: here({ in: key, cols: "", sort: "", filter: "", missing: "" }) },
             key ? nameIn(key, folders[i - 1]) : m("span", { "aria-label": texts.keys.root }, icon("folder", 14)),
           ))),
           m(".gap"),
+          healthButton(),
+          m("input.filter", {
+            type: "search", placeholder: t.filter, "aria-label": t.filter, spellcheck: false, size: 20,
+            value: toText(place.params.filter ?? "") ?? "",
+            oninput: (/** @type {any} */ event) => amend({ filter: fromText(event.target.value) }),
+          }),
           m("button", { onclick: choose, disabled: !columns.length }, t.columns + "…"),
           m("a.button", { href: href("keys", { in: prefix, sep: place.params.sep, rev: place.params.rev }) }, t.list),
         ]),
@@ -154,13 +174,13 @@ export default function TablePage() {
                   const row = rows[i];
                   return m("a.item[role=option][tabindex=-1]", {
                     key: "=" + row.key, id: "row-" + i, href: where(row), style: { top, gridTemplateColumns: grid },
-                    class: (i === cursor ? "cursor" : "") + (row.fresh ? " fresh" : ""),
+                    class: (i === cursor ? "cursor" : "") + (row.fresh ? " fresh" : "") + (lacksHealth(row) ? " down" : ""),
                   }, rowCells(row, layout, prefix));
                 },
               }),
             ])),
         m(".foot[role=status]", table.loaded ? [
-          m("span", texts.keys.shown(rows.length, table.next === undefined)),
+          m("span", (rows.length < table.rows.size ? t.matching(rows.length) : "") + texts.keys.shown(table.rows.size, table.next === undefined)),
           table.full && table.next !== undefined && m("span", t.first),
         ] : texts.loading),
       ]);

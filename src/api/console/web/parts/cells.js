@@ -3,6 +3,7 @@ import m from "mithril";
 import { serverNow } from "../core/consoles.js";
 import { fit, heading, shorten, timeIn } from "../model/columns.js";
 import { nameIn } from "../model/listing.js";
+import { HEALTH, lacksHealth } from "../model/services.js";
 import { cellIn } from "../model/table.js";
 import { span } from "../model/units.js";
 import { icon } from "./icon.js";
@@ -28,8 +29,9 @@ function measurer(family) {
 /** A key's lease is shown once, in the first column that comes from the key. @param {Row} row @param {string[]} names */
 function cellsOf(row, names) {
   const cells = names.map((name) => cellIn(row, name));
+  const missingAt = lacksHealth(row) ? names.findIndex((name) => name.split(".")[0] === HEALTH) : -1;
   return cells.map(({ text, cell }, i) => ({
-    text, time: timeIn(text ?? "", names[i]),
+    text: i === missingAt ? t.missing : text, isMissing: i === missingAt, time: timeIn(text ?? "", names[i]),
     lease: cell?.lease && cells.findIndex((one) => one.cell === cell) === i ? cell.lease : "0",
   }));
 }
@@ -72,7 +74,7 @@ export function rowCells(row, [first, ...columns], prefix) {
     m("span.name", { title: row.more ? t.more : name }, [
       row.folder && icon("folder", 14), m("span.cut", shorten(name, first.shared) + (row.more ? " …" : "")),
     ]),
-    cellsOf(row, columns.map((column) => column.name)).map(({ text, time, lease }, i) => m("span.cell", [
+    cellsOf(row, columns.map((column) => column.name)).map(({ text, isMissing, time, lease }, i) => m("span.cell", { class: isMissing ? "missing bad" : "" }, [
       text === null ? m("span.dim", { title: t.cut }, "…")
         : m("span.cut", { title: text ?? false }, Number.isNaN(time) ? shorten(text ?? "", columns[i].shared) : age(time)),
       timeLeft(lease),

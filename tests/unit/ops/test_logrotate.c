@@ -2,7 +2,7 @@
  * line is lost on the way. */
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
-#include "cmd/logrotate/internal.h"
+#include "ops/logrotate/internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

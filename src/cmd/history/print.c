@@ -1,0 +1,258 @@
+/* Formats the output of "chorad history". */
+#include "internal.h"
+
+#include "chorad/base/json_writer.h"
+#include "chorad/base/quote.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+void history_put_text(struct buf *out, const char *text)
+{
+    struct bytes bytes = bytes_of_string(text);
+
+    if (quote_is_printable(bytes))
+        buf_append(out, bytes.data, bytes.len);
+    else
+        quote_escape(out, bytes);
+}
+
+/* ---- the table ---- */
+
+/* Keys come last, so that a long or wide one shifts no column. */
+enum history_column {
+    COLUMN_REVISION,
+    COLUMN_TIME,
+    COLUMN_USER,
+    COLUMN_ADDRESS,
+    COLUMN_ACTION,
+    HISTORY_COLUMNS
+};
+
+/* A longer cell only shifts its own row. */
+#define HISTORY_WIDTH_MAX 40
+
+/* The rows are made twice: first without `out`, to measure the columns. */
+struct history_table {
+    struct buf *out;
+    struct buf cell;
+    size_t widths[HISTORY_COLUMNS];
+};
+
+static void end_history_cell(struct history_table *t,
+                             enum history_column column)
+{
+    size_t len = t->cell.len;
+
+    if (len > t->widths[column] && len <= HISTORY_WIDTH_MAX)
+        t->widths[column] = len;
+    if (t->out != NULL) {
+        buf_append(t->out, t->cell.data, len);
+        buf_printf(t->out, "%*s  ",
+                   (int)(len < t->widths[column] ? t->widths[column] - len : 0),
+                   "");
+    }
+    t->cell.len = 0;
+}
+
+static void put_origin_cell(struct history_table *t, enum history_column column,
+                            const Chorad__AuditRecord *record, const char *text)
+{
+    const char *none = record->time == 0 ? "?" : "-";
+
+    history_put_text(&t->cell, text[0] != '\0' ? text : none);
+    end_history_cell(t, column);
+}
+
+static void put_action_cell(struct history_table *t,
+                            const Chorad__AuditRecord *record,
+                            const Chorad__AuditKey *key)
+{
+    if (strcmp(record->method, AUDIT_EXPIRY_METHOD) == 0)
+        buf_printf(&t->cell, "lease expiry");
+    else if (history_ends_lease(record))
+        buf_printf(&t->cell, "lease revoke");
+    else
+        history_put_text(&t->cell,
+                         key != NULL ? audit_op_name(key->op) : record->method);
+    if (record->time != 0 && strcmp(record->result, "ok") != 0) {
+        buf_printf(&t->cell, " (");
+        history_put_text(&t->cell, record->result);
+        buf_printf(&t->cell, ")");
+    }
+    end_history_cell(t, COLUMN_ACTION);
+}
+
+static void put_subject(struct buf *out, const Chorad__AuditRecord *record,
+                        const Chorad__AuditKey *key)
+{
+    if (key == NULL)
+        history_put_text(out,
+                         record->request[0] != '\0' ? record->request : "-");
+    else
+        quote_shell_word(out, audit_bytes(key->key));
+    if (key != NULL && key->range_end.len > 0) {
+        buf_printf(out, " up to ");
+        quote_shell_word(out, audit_bytes(key->range_end));
+    }
+    if (key != NULL && key->count > 0)
+        buf_printf(out, " (%" PRIu64 " of the keys in this range)", key->count);
+    if (record->count > 0)
+        buf_printf(out, " (further requests like this: %" PRIu64 ")",
+                   record->count);
+    if (record->error[0] != '\0') {
+        buf_printf(out, "  ");
+        history_put_text(out, record->error);
+    }
+    buf_printf(out, "\n");
+}
+
+static void put_history_row(struct history_table *t,
+                            const Chorad__AuditRecord *record,
+                            const Chorad__AuditKey *key)
+{
+    if (record->revision == 0)
+        buf_printf(&t->cell, "-");
+    else
+        buf_printf(&t->cell,
+                   record->other_timeline ? "(%" PRId64 ")" : "%" PRId64,
+                   record->revision);
+    end_history_cell(t, COLUMN_REVISION);
+    if (record->time != 0)
+        audit_format_time(&t->cell, record->time);
+    else
+        buf_printf(&t->cell, "?");
+    end_history_cell(t, COLUMN_TIME);
+    put_origin_cell(t, COLUMN_USER, record, record->user);
+    put_origin_cell(t, COLUMN_ADDRESS, record, record->address);
+    put_action_cell(t, record, key);
+    if (t->out != NULL)
+        put_subject(t->out, record, key);
+}
+
+static void put_history_rows(struct history_table *t,
+                             const Chorad__AuditResponse *found)
+{
+    static const char *const titles[HISTORY_COLUMNS] = {
+        "REVISION", "TIME", "USER", "ADDRESS", "ACTION"};
+
+    for (enum history_column column = 0; column < HISTORY_COLUMNS; column++) {
+        buf_printf(&t->cell, "%s", titles[column]);
+        end_history_cell(t, column);
+    }
+    if (t->out != NULL)
+        buf_printf(t->out, "KEY\n");
+    for (size_t i = 0; i < found->n_records; i++) {
+        const Chorad__AuditRecord *record = found->records[i];
+
+        if (record->n_keys == 0)
+            put_history_row(t, record, NULL);
+        for (size_t j = 0; j < record->n_keys; j++)
+            put_history_row(t, record, record->keys[j]);
+    }
+}
+
+static bool asks_for_folder(const Chorad__AuditQuery *query)
+{
+    return query->key.len > 0 && query->range_end.len == 0 &&
+           query->key.data[query->key.len - 1] == '/';
+}
+
+/* Names the user, because --user may have been meant as a login. */
+static void put_no_change(struct buf *out, const Chorad__AuditQuery *query)
+{
+    buf_printf(out, "No change");
+    if (query->user.len > 0) {
+        buf_printf(out, " by the user ");
+        quote_shell_word(out, bytes_of(query->user.data, query->user.len));
+    }
+    buf_printf(out, " was found.%s\n",
+               asks_for_folder(query) ? " To include the keys under that name, "
+                                        "pass it as --prefix."
+                                      : "");
+}
+
+void history_print_table(struct buf *out, const struct history_report *report)
+{
+    struct history_table table = {0};
+    struct buf notes = {0};
+
+    put_history_rows(&table, report->found);
+    table.out = out;
+    if (report->found->n_records > 0)
+        put_history_rows(&table, report->found);
+    else
+        put_no_change(out, report->query);
+    history_put_notes(&notes, report);
+    buf_append(out, "\n", notes.len > 0);
+    buf_append(out, notes.data, notes.len);
+    history_put_undo_advice(out, report);
+    buf_close(&table.cell);
+    buf_close(&notes);
+}
+
+/* ---- JSON ---- */
+
+static void write_history_notes(struct json_writer *w,
+                                const struct history_report *report)
+{
+    struct buf notes = {0};
+
+    history_put_notes(&notes, report);
+    json_begin_array(w, "notes");
+    for (size_t at = 0, len; at < notes.len; at += len + 1) {
+        const uint8_t *end = memchr(notes.data + at, '\n', notes.len - at);
+
+        len = (size_t)(end - notes.data) - at;
+        json_write_bytes(w, NULL, bytes_of(notes.data + at, len));
+    }
+    json_end_array(w);
+    buf_close(&notes);
+}
+
+static void write_history_members(struct json_writer *w,
+                                  const Chorad__AuditResponse *found)
+{
+    json_begin_array(w, "members");
+    for (size_t i = 0; i < found->n_members; i++) {
+        const Chorad__AuditMember *member = found->members[i];
+
+        json_begin_object(w, NULL);
+        json_write_hex(w, "id", member->id, 1);
+        json_write_string(w, "name", member->name);
+        if (member->error[0] != '\0')
+            json_write_string(w, "error", member->error);
+        json_write_u64(w, "gaps", member->n_gaps);
+        json_write_u64(w, "damaged_lines", member->damaged_lines);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
+void history_print_json(struct buf *out, const struct history_report *report)
+{
+    const Chorad__AuditResponse *found = report->found;
+    const Chorad__AuditRecord *last = history_last_delete(report);
+    struct json_writer w = {.out = out, .after_value = true};
+    struct buf undo = {0};
+
+    buf_printf(out, "{\"changes\":[");
+    for (size_t i = 0; i < found->n_records; i++) {
+        buf_append(out, ",", i > 0);
+        audit_format(out, found->records[i]);
+    }
+    buf_printf(out, "]");
+    write_history_members(&w, found);
+    json_write_i64(&w, "revision", found->revision);
+    json_write_i64(&w, "compacted_revision", found->compacted_revision);
+    json_write_bool(&w, "has_more", found->has_more);
+    json_write_i64(&w, "next_until_revision", found->next_until_revision);
+    write_history_notes(&w, report);
+    if (last != NULL) {
+        history_put_undo_command(&undo, report, last);
+        json_write_bytes(&w, "undo", bytes_of(undo.data, undo.len));
+    }
+    json_end_object(&w);
+    buf_printf(out, "\n");
+    buf_close(&undo);
+}

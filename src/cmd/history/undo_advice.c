@@ -1,0 +1,227 @@
+/* Chooses the delete that "chorad history" offers to revert, and builds the command. Operators
+ * paste that command under stress, so it reverts one revision's deletes and nothing else. The
+ * advice names the doubtful cases. */
+#include "internal.h"
+
+#include "chorad/base/hex.h"
+#include "chorad/base/quote.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+/* The lengths of a generated lease ID in hexadecimal. */
+#define LEASE_DIGITS_MIN 14
+#define LEASE_DIGITS_MAX 16
+
+static bool has_method(const Chorad__AuditRecord *record, const char *method)
+{
+    return strcmp(record->method, method) == 0;
+}
+
+bool history_ends_lease(const Chorad__AuditRecord *record)
+{
+    return has_method(record, AUDIT_EXPIRY_METHOD) ||
+           has_method(record, "LeaseRevoke");
+}
+
+static bool is_range_request(const Chorad__AuditRecord *record)
+{
+    return strstr(record->request, "range_end:") != NULL;
+}
+
+/* etcd's clients name the key of a lock or an election NAME/LEASE, and release it with an
+ * ordinary delete. A number without a letter is more likely a time. */
+static bool ends_in_lease_id(const Chorad__AuditKey *key)
+{
+    size_t at = key->key.len;
+    bool has_letter = false;
+
+    while (at > 0 && hex_digit_value(key->key.data[at - 1]) >= 0)
+        has_letter |= hex_digit_value(key->key.data[--at]) >= 10;
+    return has_letter && at > 0 && key->key.data[at - 1] == '/' &&
+           key->key.len - at >= LEASE_DIGITS_MIN &&
+           key->key.len - at <= LEASE_DIGITS_MAX;
+}
+
+/* This is a guess, so it does not apply if the operator has asked for that very key. */
+static bool looks_like_unlock(const struct history_report *report,
+                              const Chorad__AuditRecord *record)
+{
+    bool is_asked_key =
+        report->query->key.len > 0 && report->query->range_end.len == 0;
+
+    return !is_asked_key && record->n_keys == 1 && !is_range_request(record) &&
+           record->keys[0]->op == AUDIT_OP_DELETE &&
+           ends_in_lease_id(record->keys[0]);
+}
+
+/* Whether a client has changed keys of the current timeline that undo could restore. */
+static bool is_revertible(const Chorad__AuditRecord *record)
+{
+    return record->revision >= 2 && !record->other_timeline &&
+           !history_ends_lease(record) && !has_method(record, "Unlock") &&
+           !has_method(record, "Resign");
+}
+
+/* Returns a key in `deleted` that a later revision has deleted again, or NULL. */
+static const Chorad__AuditKey *find_deleted_again(
+    const Chorad__AuditResponse *found, const Chorad__AuditRecord *record,
+    const Chorad__AuditKey *deleted)
+{
+    for (size_t i = found->n_records; found->records[i - 1] != record; i--) {
+        const Chorad__AuditRecord *later = found->records[i - 1];
+
+        for (size_t j = 0; j < later->n_keys && later->revision != 0; j++)
+            if (later->keys[j]->op == AUDIT_OP_DELETE &&
+                later->keys[j]->range_end.len == 0 &&
+                audit_keys_overlap(later->keys[j], deleted))
+                return later->keys[j];
+    }
+    return NULL;
+}
+
+const Chorad__AuditRecord *history_last_delete(
+    const struct history_report *report)
+{
+    for (size_t i = report->found->n_records; i > 0; i--) {
+        const Chorad__AuditRecord *record = report->found->records[i - 1];
+
+        if (!is_revertible(record) || looks_like_unlock(report, record))
+            continue;
+        for (size_t j = 0; j < record->n_keys; j++) {
+            const Chorad__AuditKey *key = record->keys[j];
+
+            if (key->op != AUDIT_OP_PUT &&
+                (key->range_end.len > 0 ||
+                 find_deleted_again(report->found, record, key) == NULL))
+                return record;
+        }
+    }
+    return NULL;
+}
+
+/* An argument ends at a zero byte. */
+static void shorten_to_shared(struct bytes *prefix, struct bytes key)
+{
+    size_t len = 0;
+
+    while (len < prefix->len && len < key.len && key.data[len] != 0 &&
+           prefix->data[len] == key.data[len])
+        len++;
+    prefix->len = len;
+}
+
+/* The longest prefix of the keys shown, so that undo reads and changes little else. */
+static struct bytes undo_prefix_of(const struct history_report *report,
+                                   const Chorad__AuditRecord *record)
+{
+    struct bytes prefix = audit_bytes(record->keys[0]->key);
+
+    for (size_t i = 0; i < record->n_keys; i++) {
+        shorten_to_shared(&prefix, audit_bytes(record->keys[i]->key));
+        if (record->keys[i]->range_end.len > 0)
+            shorten_to_shared(&prefix, audit_bytes(record->keys[i]->range_end));
+    }
+    return prefix.len > report->prefix.len ? prefix : report->prefix;
+}
+
+void history_put_undo_command(struct buf *out,
+                              const struct history_report *report,
+                              const Chorad__AuditRecord *record)
+{
+    buf_printf(out, "chorad undo");
+    buf_append(out, report->connection_flags.data,
+               report->connection_flags.len);
+    buf_printf(out, " --prefix ");
+    quote_shell_word(out, undo_prefix_of(report, record));
+    buf_printf(out, " --to-revision %" PRId64 " --until-revision %" PRId64,
+               record->revision - 1, record->revision);
+    if (!has_method(record, "DeleteRange"))
+        buf_printf(out, " --only-deletes");
+    buf_printf(out, " --yes");
+}
+
+static bool shows_lease_end(const Chorad__AuditResponse *found)
+{
+    for (size_t i = 0; i < found->n_records; i++)
+        if (found->records[i]->n_keys > 0 &&
+            found->records[i]->keys[0]->range_end.len == 0 &&
+            history_ends_lease(found->records[i]))
+            return true;
+    return false;
+}
+
+/* Names the newest delete that was passed over for `chosen`, which may be NULL. */
+static void put_skipped_unlock(struct buf *out,
+                               const struct history_report *report,
+                               const Chorad__AuditRecord *chosen)
+{
+    for (size_t i = report->found->n_records;
+         i > 0 && report->found->records[i - 1] != chosen; i--) {
+        const Chorad__AuditRecord *record = report->found->records[i - 1];
+
+        if (!is_revertible(record) || !looks_like_unlock(report, record))
+            continue;
+        buf_printf(out,
+                   "\nRevision %" PRId64 " looks like the release of a lock. "
+                   "To undo it all the same, run \"chorad history\" with its "
+                   "key.\n",
+                   record->revision);
+        return;
+    }
+}
+
+static void put_outdated_key(struct buf *out,
+                             const struct history_report *report,
+                             const Chorad__AuditRecord *record)
+{
+    const Chorad__AuditKey *key = NULL;
+
+    for (size_t i = 0; i < record->n_keys && key == NULL; i++)
+        if (record->keys[i]->op != AUDIT_OP_PUT)
+            key = find_deleted_again(report->found, record, record->keys[i]);
+    if (key == NULL)
+        return;
+    buf_printf(out, "Later revisions have written and deleted some keys again, "
+                    "such as ");
+    quote_shell_word(out, audit_bytes(key->key));
+    buf_printf(out, ". The command restores their older values too.\n");
+}
+
+void history_put_undo_advice(struct buf *out,
+                             const struct history_report *report)
+{
+    const Chorad__AuditRecord *record = history_last_delete(report);
+
+    if (shows_lease_end(report->found))
+        buf_printf(out, "\nA key that ended with its lease cannot be restored "
+                        "by undo. Its owner must write it again.\n");
+    put_skipped_unlock(out, report, record);
+    if (record == NULL)
+        return;
+    buf_printf(out, "\n");
+    if (is_range_request(record) && report->query->key.len > 0) {
+        buf_printf(
+            out,
+            "Revision %" PRId64
+            " may also have deleted keys that are not shown. Its request was ",
+            record->revision);
+        history_put_text(out, record->request);
+        buf_printf(out, ".\n");
+    }
+    buf_printf(
+        out,
+        "This command restores the keys under its prefix that revision %" PRId64
+        " deleted. Omit --yes for a preview.\n",
+        record->revision);
+    put_outdated_key(out, report, record);
+    if (record->revision <= report->found->compacted_revision)
+        buf_printf(out,
+                   "The old values are compacted, so it needs a continuous "
+                   "backup: this host's, or --backup-url.\n");
+    if (report->needs_password)
+        buf_printf(out, "It asks for the password, unless you add --password "
+                        "or set ETCDCTL_PASSWORD.\n");
+    history_put_undo_command(out, report, record);
+    buf_printf(out, "\n");
+}

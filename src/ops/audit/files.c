@@ -1,0 +1,272 @@
+/* Appends lines to the files of the audit log, and records each start, stop and gap there. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+#include "chorad/base/quote.h"
+#include "chorad/base/units.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Enough for the line "stop". */
+#define FILE_TAIL_BYTES 256
+
+static const struct {
+    const char *name;
+    uint64_t eighths; /* of the log's size */
+} audit_kinds[AUDIT_KINDS] = {
+    [AUDIT_PUTS] = {"puts", 4},
+    [AUDIT_DELETES] = {"deletes", 2},
+    [AUDIT_ADMIN] = {"admin", 1},
+    [AUDIT_REFUSALS] = {"refusals", 1},
+};
+
+void audit_files_init(struct audit_files *files,
+                      const struct audit_config *config)
+{
+    files->dir = mem_strdup(config->dir);
+    files->data_dir = mem_strdup(config->data_dir);
+    files->wal_dir = mem_strdup(config->wal_dir);
+    files->member_id = config->member_id;
+    files->directory = config->directory;
+    files->timeline = config->timeline;
+    files->revision = config->revision;
+    for (size_t kind = 0; kind < AUDIT_KINDS; kind++) {
+        const struct metric_label label = {"kind", audit_kinds[kind].name};
+        struct audit_file *file = &files->of[kind];
+
+        file->path = mem_printf("%s/%s.log", config->dir, label.value);
+        file->max_bytes = config->max_bytes / 8 * audit_kinds[kind].eighths /
+                          (AUDIT_BACKUPS + 1);
+        file->dropped = metric_counter(
+            "chorad_audit_dropped_lines_total",
+            "Lines that could not be written to the audit log.", &label, 1);
+    }
+}
+
+void audit_files_close(struct audit_files *files)
+{
+    for (size_t kind = 0; kind < AUDIT_KINDS; kind++)
+        free(files->of[kind].path);
+    free(files->dir);
+    free(files->data_dir);
+    free(files->wal_dir);
+}
+
+static int write_audit_record(struct audit_files *files,
+                              struct audit_file *file,
+                              const Chorad__AuditRecord *record,
+                              struct errmsg *msg)
+{
+    struct buf line = {0};
+    int err;
+
+    audit_format(&line, record);
+    buf_append(&line, "\n", 1);
+    err = audit_disk_write(files, file, bytes_of(line.data, line.len), msg);
+    buf_close(&line);
+    return err;
+}
+
+static Chorad__AuditRecord event_record(const struct audit_files *files,
+                                        const char *event)
+{
+    Chorad__AuditRecord record = CHORAD__AUDIT_RECORD__INIT;
+
+    record.time = clock_wall_ns() / NS_PER_MS;
+    record.member = files->member_id;
+    record.timeline = files->timeline;
+    record.directory = files->directory;
+    record.after_revision = files->revision;
+    record.event = audit_text(event);
+    return record;
+}
+
+Chorad__AuditRecord audit_files_gap_record(const struct audit_files *files,
+                                           Chorad__AuditKind kind)
+{
+    const struct audit_gap *gap = &files->of[kind].gap;
+    Chorad__AuditRecord record = event_record(files, "gap");
+
+    record.kind = kind;
+    record.count = gap->lines;
+    record.since = gap->since_ms;
+    record.error = audit_text(gap->cause.text);
+    return record;
+}
+
+void audit_files_add_gap(struct audit_files *files, Chorad__AuditKind kind,
+                         const struct audit_gap *gap)
+{
+    struct audit_gap *own = &files->of[kind].gap;
+
+    if (own->since_ms == 0)
+        own->since_ms = gap->since_ms;
+    if (own->lines == 0)
+        own->cause = gap->cause;
+    own->lines += gap->lines;
+    /* The cause may have a path with any bytes. */
+    if (!quote_is_printable(bytes_of_string(own->cause.text)))
+        (void)err_set(&own->cause, 0, "the file cannot be written");
+}
+
+static void lose_audit_lines(struct audit_files *files, Chorad__AuditKind kind,
+                             struct bytes lines, const struct errmsg *cause)
+{
+    struct audit_gap gap = {0, clock_wall_ns() / NS_PER_MS, *cause};
+    uint64_t others;
+
+    for (size_t i = 0; i < lines.len; i++)
+        gap.lines += lines.data[i] == '\n';
+    metric_add(files->of[kind].dropped, (double)gap.lines);
+    if (files->of[kind].gap.lines == 0 &&
+        log_rate_allows(&files->warnings, clock_mono_ns(), &others))
+        log_warn("the audit log is losing lines; free disk space, or check "
+                 "--audit-log",
+                 LOG_STR("path", files->of[kind].path),
+                 LOG_STR("error", cause->text));
+    audit_files_add_gap(files, kind, &gap);
+}
+
+/* Returns the first lines, which fill at most a quarter of a file, or else the first line. */
+static struct bytes first_audit_lines(const struct audit_file *file,
+                                      struct bytes lines)
+{
+    const uint8_t *end;
+
+    if (lines.len <= file->max_bytes / 4)
+        return lines;
+    end = memrchr(lines.data, '\n', file->max_bytes / 4);
+    if (end == NULL)
+        end = memchr(lines.data, '\n', lines.len);
+    return bytes_of(lines.data, (size_t)(end + 1 - lines.data));
+}
+
+static void check_for_removal(struct audit_files *files, Chorad__AuditKind kind)
+{
+    struct audit_file *file = &files->of[kind];
+    struct stat st;
+
+    if (file->bytes == 0 ||
+        (stat(file->path, &st) == 0 && (uint64_t)st.st_size >= file->bytes))
+        return;
+    file->bytes = 0;
+    audit_files_add_gap(
+        files, kind,
+        &(struct audit_gap){0,
+                            file->begun_ms,
+                            {"another program has moved, deleted or truncated "
+                             "a file of the log"}});
+}
+
+void audit_files_append(struct audit_files *files, Chorad__AuditKind kind,
+                        struct bytes lines)
+{
+    struct audit_file *file = &files->of[kind];
+    struct errmsg msg = {""};
+    int err = 0;
+
+    check_for_removal(files, kind);
+    if (file->gap.since_ms != 0) {
+        const Chorad__AuditRecord gap = audit_files_gap_record(files, kind);
+
+        err = write_audit_record(files, file, &gap, &msg);
+        if (err == 0)
+            file->gap = (struct audit_gap){0};
+    }
+    if (lines.len == 0)
+        audit_disk_check(files, file);
+    while (err == 0 && lines.len > 0) {
+        struct bytes first = first_audit_lines(file, lines);
+
+        err = audit_disk_write(files, file, first, &msg);
+        if (err == 0)
+            lines = bytes_of(lines.data + first.len, lines.len - first.len);
+    }
+    if (lines.len > 0)
+        lose_audit_lines(files, kind, lines, &msg);
+}
+
+/* ---- startup and shutdown ---- */
+
+static void append_audit_event(struct audit_files *files,
+                               Chorad__AuditKind kind, const char *event)
+{
+    const Chorad__AuditRecord record = event_record(files, event);
+    struct buf line = {0};
+
+    audit_format(&line, &record);
+    buf_append(&line, "\n", 1);
+    audit_files_append(files, kind, bytes_of(line.data, line.len));
+    buf_close(&line);
+}
+
+/* The queued lines are lost if the process is killed, and the unsynced ones if the host
+ * fails. A member that has run without the log has a higher revision than at its last stop. */
+static void check_last_line(struct audit_files *files, Chorad__AuditKind kind,
+                            struct bytes line, uint64_t written_ms)
+{
+    struct arena arena = {0};
+    const Chorad__AuditRecord *last = audit_parse(line, &arena);
+
+    if (last == NULL || strcmp(last->event, "stop") != 0)
+        audit_files_add_gap(
+            files, kind,
+            &(struct audit_gap){
+                0, written_ms, {"the member did not stop cleanly"}});
+    else if (last->after_revision < files->revision &&
+             (last->timeline == 0 || last->timeline == files->timeline))
+        audit_files_add_gap(
+            files, kind,
+            &(struct audit_gap){
+                0,
+                last->time,
+                {"the member's data changed while it kept no audit log"}});
+    arena_close(&arena);
+}
+
+static void check_previous_run(struct audit_files *files,
+                               Chorad__AuditKind kind)
+{
+    int fd = audit_disk_open(files, &files->of[kind], NULL);
+    char tail[FILE_TAIL_BYTES];
+    struct stat st;
+    size_t len = 0;
+
+    if (fd < 0)
+        return;
+    if (fstat(fd, &st) == 0)
+        len = (size_t)st.st_size < sizeof(tail) ? (size_t)st.st_size
+                                                : sizeof(tail);
+    if (len > 0 &&
+        file_read_at(fd, (uint64_t)st.st_size - len, tail, len, NULL) == 0) {
+        const char *last = memrchr(tail, '\n', len - 1);
+
+        last = last != NULL ? last + 1 : tail;
+        check_last_line(files, kind,
+                        bytes_of(last, len - (size_t)(last - tail)),
+                        (uint64_t)st.st_mtim.tv_sec * 1000);
+        if (tail[len - 1] != '\n')
+            (void)file_write_all(fd, "\n", 1, NULL);
+    }
+    (void)close(fd);
+}
+
+void audit_files_start(struct audit_files *files)
+{
+    /* After a failure, the first line reports the error. */
+    (void)file_make_dirs(files->dir, NULL);
+    for (Chorad__AuditKind kind = 0; kind < AUDIT_KINDS; kind++) {
+        check_previous_run(files, kind);
+        append_audit_event(files, kind, "start");
+    }
+}
+
+void audit_files_stop(struct audit_files *files)
+{
+    for (Chorad__AuditKind kind = 0; kind < AUDIT_KINDS; kind++)
+        append_audit_event(files, kind, "stop");
+}

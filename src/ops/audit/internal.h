@@ -1,0 +1,162 @@
+/* Declares what the files of the audit log share. */
+#ifndef CHORAD_AUDIT_INTERNAL_H
+#define CHORAD_AUDIT_INTERNAL_H
+
+#include "chorad/audit.h"
+#include "chorad/base/log_rate.h"
+#include "chorad/base/metrics.h"
+
+#include <stdatomic.h>
+
+/* ---- keys.c ---- */
+
+/* Returns whether the key or range overlaps the query's. */
+bool audit_key_matches(const Chorad__AuditKey *key,
+                       const Chorad__AuditQuery *query);
+
+/* ---- line.c ---- */
+
+#define AUDIT_TIME_LEN 24
+/* Appends a key as the content of a JSON string. */
+void audit_format_key(struct buf *out, struct bytes key);
+
+/* ---- summary.c: pure ---- */
+
+#define SUMMARY_SIGNATURES 32
+
+/* The refusals of one user, host, method and error in the current window. */
+struct refusal_group {
+    uint64_t hash;
+    uint64_t seen;
+    struct buf first_omitted; /* an encoded AuditRecord */
+};
+
+/* Zeroed memory is an empty summary. */
+struct refusal_summary {
+    uint64_t began_ns;
+    size_t n;
+    struct refusal_group groups[SUMMARY_SIGNATURES];
+    struct refusal_group others;
+};
+
+/* Returns whether the refusal gets its own line. If not, the summary counts it. */
+bool summary_admits(struct refusal_summary *summary,
+                    const Chorad__AuditRecord *record, uint64_t now_ns);
+/* Returns whether the summary has a window that has ended. */
+bool summary_is_due(const struct refusal_summary *summary, uint64_t now_ns);
+/* Appends one line for each group that has omitted refusals, and empties the summary. */
+void summary_flush(struct refusal_summary *summary, uint64_t time_ms,
+                   struct buf *out);
+
+/* ---- files.c: the audit thread only ---- */
+
+/* Zeroed memory is no gap. */
+struct audit_gap {
+    uint64_t lines; /* 0 if their number is unknown */
+    uint64_t since_ms;
+    struct errmsg cause;
+};
+
+struct audit_file {
+    char *path;
+    uint64_t max_bytes;
+    /* The size of the current file, and when it was begun, unless another program interferes. */
+    uint64_t bytes;
+    uint64_t begun_ms;
+    struct audit_gap gap; /* that is not in the file yet */
+    struct metric *dropped;
+    _Atomic uint64_t reserve_bytes; /* set by any thread */
+};
+
+struct audit_files {
+    char *dir;
+    char *data_dir;
+    char *wal_dir;
+    uint64_t member_id;
+    uint32_t directory;
+    _Atomic uint64_t timeline; /* these two are set by any thread */
+    _Atomic int64_t revision;
+    struct audit_file of[AUDIT_KINDS];
+    struct log_rate warnings;
+};
+
+/* The files of one kind are the current one and this many backups. */
+#define AUDIT_BACKUPS 3
+
+/* Does no I/O. */
+void audit_files_init(struct audit_files *files,
+                      const struct audit_config *config);
+void audit_files_close(struct audit_files *files);
+/* Write the lines "start" and "stop". A file that does not end with "stop" gets a gap. */
+void audit_files_start(struct audit_files *files);
+void audit_files_stop(struct audit_files *files);
+/* Appends whole lines, after the line for an earlier gap. Lines that cannot be written
+ * extend the gap. Without lines, it only records that gap and yields disk space. */
+void audit_files_append(struct audit_files *files, Chorad__AuditKind kind,
+                        struct bytes lines);
+/* Extends the gap of a kind. */
+void audit_files_add_gap(struct audit_files *files, Chorad__AuditKind kind,
+                         const struct audit_gap *gap);
+/* Returns the record for the gap of a kind. It borrows from `files`. */
+Chorad__AuditRecord audit_files_gap_record(const struct audit_files *files,
+                                           Chorad__AuditKind kind);
+
+/* ---- disk.c: the audit thread only ---- */
+
+/* Creates the file if necessary. Returns its descriptor, or an error. */
+int audit_disk_open(const struct audit_files *files,
+                    const struct audit_file *file, struct errmsg *msg);
+/* Writes all of the lines, or none. An empty file takes lines of any length. ERR_BUSY: the
+ * member needs the space. */
+int audit_disk_write(struct audit_files *files, struct audit_file *file,
+                     struct bytes lines, struct errmsg *msg);
+/* Deletes the file's backups if the member needs the space. */
+void audit_disk_check(const struct audit_files *files,
+                      const struct audit_file *file);
+
+/* ---- match.c: pure ---- */
+
+/* The state of a search, which gets each kind's lines from the newest to the oldest. */
+struct audit_matcher {
+    const Chorad__AuditQuery *query;
+    uint64_t timeline;
+    uint32_t directory;
+    /* Text that a line must contain. They save parsing the other lines. */
+    struct buf key_needle;
+    struct buf user_needle;
+    struct buf since; /* as in a line; empty for none */
+    Chorad__AuditMember result;
+    Chorad__AuditCoverage coverage[AUDIT_KINDS];
+    Chorad__AuditCoverage *coverages[AUDIT_KINDS];
+    size_t found[AUDIT_KINDS];
+    size_t found_bytes[AUDIT_KINDS];
+    struct arena arena;   /* of the result */
+    struct arena scratch; /* of one line */
+};
+
+/* Borrows `query`. The matcher must not move afterwards. */
+void audit_matcher_init(struct audit_matcher *m,
+                        const Chorad__AuditQuery *query, uint64_t timeline,
+                        uint32_t directory);
+void audit_matcher_close(struct audit_matcher *m);
+/* Takes a line without its newline. Returns false once the kind has reached the limit. */
+bool audit_matcher_take(struct audit_matcher *m, Chorad__AuditKind kind,
+                        struct bytes line);
+/* Copies a gap to the result, unless that has enough of them. */
+void audit_matcher_add_gap(struct audit_matcher *m,
+                           const Chorad__AuditRecord *gap);
+
+/* ---- scan.c: the audit thread only ---- */
+
+/* Searches the files, and appends the encoded AuditMember. It calls `between` after each
+ * read, which may append to the files, and returns false to abandon the search. */
+struct audit_scan {
+    struct audit_files *files;
+    const Chorad__AuditQuery *query;
+    uint64_t timeline;
+    bool (*between)(void *arg);
+    void *arg;
+};
+void audit_scan_run(const struct audit_scan *scan, struct buf *out);
+
+#endif

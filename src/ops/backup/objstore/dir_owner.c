@@ -1,0 +1,75 @@
+/* Lets root use a directory on a share that treats root as an anonymous user. */
+#include "dir.h"
+
+#include "chorad/base/file.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <sys/fsuid.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+void objstore_dir_enter(const struct objstore *store)
+{
+    if (store->owner_uid == 0)
+        return;
+    (void)setfsgid(store->owner_gid);
+    (void)setfsuid(store->owner_uid);
+}
+
+void objstore_dir_leave(const struct objstore *store)
+{
+    if (store->owner_uid == 0)
+        return;
+    (void)setfsuid(geteuid());
+    (void)setfsgid(getegid());
+}
+
+/* Returns whether the path is a directory that this user may not use. */
+static bool is_closed_directory(int at, const char *path, struct stat *status)
+{
+    return fstatat(at, path, status, 0) == 0 && S_ISDIR(status->st_mode) &&
+           faccessat(at, path, R_OK | X_OK, 0) != 0 && errno == EACCES;
+}
+
+/* The location itself may be open to everyone, unlike the folders that a member creates. */
+static bool has_closed_folder(const char *path, struct stat *status)
+{
+    DIR *dir = opendir(path);
+    bool found = false;
+
+    if (dir == NULL)
+        return false;
+    for (const struct dirent *entry; !found && (entry = readdir(dir)) != NULL;)
+        found = entry->d_name[0] != '.' &&
+                strcmp(entry->d_name, "lost+found") != 0 &&
+                is_closed_directory(dirfd(dir), entry->d_name, status);
+    (void)closedir(dir);
+    return found;
+}
+
+static void take_owner(struct objstore *store, const struct stat *closed)
+{
+    /* A parent that belongs to root may admit the service's user through its group. */
+    const struct passwd *user = closed->st_uid == 0 ? getpwnam("chorad") : NULL;
+
+    store->owner_uid = user != NULL ? user->pw_uid : closed->st_uid;
+    store->owner_gid = user != NULL ? user->pw_gid : closed->st_gid;
+}
+
+void objstore_act_as_owner(struct objstore *store)
+{
+    struct stat status;
+    char *visible;
+
+    if (store->backend != &objstore_dir_backend || geteuid() != 0)
+        return;
+    visible = file_nearest_existing(store->location);
+    if (is_closed_directory(AT_FDCWD, visible, &status) ||
+        has_closed_folder(store->location, &status))
+        take_owner(store, &status);
+    free(visible);
+}
