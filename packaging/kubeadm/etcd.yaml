@@ -41,14 +41,19 @@ spec:
         - --peer-key-file=/etc/kubernetes/pki/etcd/peer.key
         - --peer-trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt
         - --peer-client-cert-auth=true
+        # Twice the default, because the same data can take more space than in etcd.
+        - --quota-backend-bytes=4294967296
         - --watch-progress-notify-interval=5s
+        # A member without data then exits. To create a new cluster, remove this flag.
+        - --initial-cluster-state=existing
         - --bootstrap-require-all
       resources:
         requests: {cpu: 100m, memory: 100Mi}
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
+        # A hardened host gives /var/lib/etcd to the user etcd.
+        capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
       # An hour, because the first startup imports etcd's database.
       startupProbe:
         httpGet: {host: 127.0.0.1, path: /livez, port: 2381}

@@ -1,4 +1,4 @@
-// Package helm checks the Helm chart and the kubeadm manifest without a Kubernetes cluster.
+// Package helm checks the Helm chart without a Kubernetes cluster. tests/kubernetes-cluster installs it in one.
 package helm
 
 import (
@@ -37,6 +37,7 @@ type release struct {
 	values          string           // YAML, as in a file given with --values
 	existing        []runtime.Object // what the chart's lookups find
 	revision        int
+	kubeVersion     string   // Helm's default if empty
 	old             bool     // the chart of oldChartDir
 	reuse           bool     // that chart's defaults replace this one's, as with --reuse-values
 	aliases         []string // the chart is a dependency of another one, under these names
@@ -85,8 +86,12 @@ func (r release) render() ([]runtime.Object, error) {
 	if err != nil {
 		return nil, err
 	}
+	capabilities := common.DefaultCapabilities.Copy()
+	if r.kubeVersion != "" {
+		capabilities.KubeVersion.Version = r.kubeVersion
+	}
 	values, err := util.ToRenderValues(chart, given,
-		common.ReleaseOptions{Name: r.name, Namespace: r.namespace, Revision: r.revision}, nil)
+		common.ReleaseOptions{Name: r.name, Namespace: r.namespace, Revision: r.revision}, capabilities)
 	if err != nil {
 		return nil, err
 	}

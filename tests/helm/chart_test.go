@@ -26,6 +26,7 @@ image: {repository: example.test/chorad, tag: "1.0", pullSecrets: [pull]}
 storage: {size: 40Gi, className: ssd}
 quota: 8589934592
 compactionRetention: 0
+auditLog: {size: 1GiB}
 tls: {clientSecret: client, peerSecret: peer, clientIssuer: {name: clients}, peerIssuer: {name: peers, kind: ClusterIssuer}}
 backup: {url: "s3://bucket/a: b", credentialsSecret: s3, encryptTo: age1key, region: eu-west-1, instanceRole: true}
 auth: {rootPasswordSecret: root}
@@ -222,7 +223,8 @@ func TestChartUpgradeReusesValues(t *testing.T) {
 	for _, values := range []string{"", "serviceAccount: {name: existing}", "serviceAccount: {create: true, annotations: {a: b}}",
 		"serviceAccount: {create: true}", "backup: {url: 's3://b'}\nrestore: {toRevision: 5}",
 		"tls: {clientSecret: a}", "restore: {snapshotClaim: a}", "networkPolicy: {clientsFrom: [{podSelector: {}}]}",
-		"tls: {clientSecret: a, requireClientCertificate: false}", "service: {labels: {a: b}}"} {
+		"tls: {clientSecret: a, requireClientCertificate: false}", "service: {labels: {a: b}}",
+		"auditLog: {size: 1GB}", "auditLog: {enabled: false}"} {
 		r := release{name: "store", namespace: "apps", values: values}
 		want := mustRender(t, r)
 		r.reuse = true
@@ -248,6 +250,9 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"tls: {clientIssuer: {name: a}}":         "needs tls.clientSecret",
 		"metrics: {prometheusRule: true}":        "needs metrics.serviceMonitor",
 		"backup: {url: 's3://b', encryptTo: a, verifySchedule: '@daily'}": "needs restore.identitySecret",
+		"auditLog: {size: 8G}":                  "size",
+		"auditLog: {size: 5kB}":                 "size",
+		"auditLog: {size: 128}":                 "size",
 		"replicaCount: 3":                       "replicaCount",
 		"tls: {clientSecrets: a}":               "clientSecrets",
 		"backup: {url: 'file:///data'}":         "s3://",

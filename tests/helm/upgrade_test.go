@@ -1,10 +1,9 @@
 package helm
 
-// Upgrades a release while a pod is down, and applies `helm template` as Argo CD and kubectl do.
+// Renders upgrades: while a pod is down, and without lookups, as Argo CD and kubectl do.
 
 import (
 	"fmt"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -81,14 +80,17 @@ func TestChartObjectsHaveTheNamespace(t *testing.T) {
 	}
 }
 
-// withPods adds the StatefulSet's pods, one letter each: Ready, Down, Terminating or Missing.
+// withPods adds the StatefulSet's pods, one letter each: Ready, Just ready, Down, Terminating or Missing.
 func withPods(objects []runtime.Object, states string) []runtime.Object {
 	set := ofType[*appsv1.StatefulSet](objects)[0]
-	set.Status.ReadyReplicas = int32(strings.Count(states, "R"))
+	set.Status.ReadyReplicas = int32(strings.Count(states, "R") + strings.Count(states, "J"))
 	for ordinal, state := range states {
-		pod, ready := memberPod(set, ordinal), corev1.ConditionTrue
-		pod.Namespace = set.Namespace
+		pod, ready := &corev1.Pod{}, corev1.ConditionTrue
+		pod.Name, pod.Namespace = fmt.Sprint(set.Name, "-", ordinal), set.Namespace
+		since := time.Now().Add(-time.Duration(set.Spec.MinReadySeconds+1) * time.Second)
 		switch state {
+		case 'J':
+			since = time.Now().Add(time.Minute) // so that a slow test does not outlast the state
 		case 'M':
 			continue
 		case 'D':
@@ -96,7 +98,7 @@ func withPods(objects []runtime.Object, states string) []runtime.Object {
 		case 'T':
 			pod.DeletionTimestamp = &metav1.Time{Time: time.Now()}
 		}
-		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready},
+		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready, LastTransitionTime: metav1.NewTime(since)},
 			{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}}
 		objects = append(objects, pod)
 	}
@@ -140,6 +142,54 @@ func TestChartRefusesOnlyRiskyUpgrades(t *testing.T) {
 	}
 }
 
+func TestChartRefusesToStopRecentPods(t *testing.T) {
+	const change = "\nquota: 1000000000"
+	for _, c := range []struct{ version, pods, values, stopped string }{
+		{"v1.37.2", "JJJ", change, "store-0, store-1, store-2"},
+		{"v1.38.0-eks-1", "JRJ", change, "store-0, store-2"},
+		{"v1.37.2", "RJD", change, "store-1"},
+		{"v1.37.2", "JRR", change, ""},
+		{"v1.37.2", "RRRJJ", change, ""},
+		{"v1.37.2", "JDD", change, ""},
+		{"v1.37.2", "J", change, ""},
+		{"v1.37.2", "JJJ", "", ""},
+		{"v1.36.4", "JJJ", change, ""},
+	} {
+		r := release{name: "store", namespace: "apps", kubeVersion: c.version, values: fmt.Sprint("replicas: ", len(c.pods))}
+		r.existing = withPods(mustRender(t, r), c.pods)
+		r.values += c.values
+		if _, err := r.render(); c.stopped != "" {
+			mustContain(t, fmt.Sprint(err), "only just become ready: "+c.stopped+".")
+		} else if err != nil {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+// The installed StatefulSet has the size in the API server's spelling, and the values have the user's.
+func TestChartRefusesOtherVolumes(t *testing.T) {
+	for _, c := range []struct{ from, to, refusal string }{
+		{"size: 10Gi", "size: 20Gi", "storage.size from 10Gi to 20Gi"},
+		{"size: 10Gi", "size: 10G", "storage.size from 10Gi to 10G"},
+		{"className: ''", "className: ssd", `storage.className from "" to "ssd"`},
+		{"className: ssd", "className: ''", `storage.className from "ssd" to ""`},
+		{from: "size: 10Gi, className: ssd", to: "size: 10240Mi, className: ssd"},
+		{from: "size: 512Mi", to: "size: 0.5Gi"},
+		{from: "size: 1181116006400m", to: "size: 1.1Gi"},
+		{from: "size: 1100M", to: "size: 1.1G"},
+		{from: "size: 10G", to: "size: '1e10'"},
+		{from: "size: 1Ti", to: "size: '1099511627776'"},
+	} {
+		r := release{name: "store", namespace: "apps", values: "storage: {" + c.from + "}"}
+		r.existing, r.values = mustRender(t, r), "storage: {"+c.to+"}"
+		if _, err := r.render(); c.refusal != "" {
+			mustContain(t, fmt.Sprint(err), c.refusal)
+		} else if err != nil {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
 func TestChartCheckJobIsOptional(t *testing.T) {
 	for values, want := range map[string]bool{
 		"":                                    false,
@@ -159,83 +209,5 @@ func TestChartCheckJobIsOptional(t *testing.T) {
 		if got != want {
 			t.Errorf("%q has the Job: %v", values, got)
 		}
-	}
-}
-
-// offer runs the hooks without their wait. If they pass, the controller takes its first step.
-func (i *installation) offer(objects []runtime.Object) error {
-	i.t.Helper()
-	for _, job := range ofType[*batchv1.Job](objects) {
-		args := &job.Spec.Template.Spec.Containers[0].Args
-		*args = append(*args, "--timeout=1ms")
-	}
-	_, err := i.runJobs(objects, "pre-upgrade")
-	if err == nil {
-		i.replaceOutdated(i.store(objects))
-	}
-	return err
-}
-
-const tlsValues = "image: {tag: minimal}\ntls: {clientSecret: tls, requireClientCertificate: false}\n" + withCheckJob
-
-// These results need no running member.
-func TestChartCheckJobWithoutPods(t *testing.T) {
-	t.Parallel()
-	i := &installation{node: newNode(t, fmt.Sprint("nopods", os.Getpid()))}
-	i.release = release{name: i.domain, namespace: "apps", values: tlsValues}
-	log, err := i.runJobs(template(t, i.release, ""), "pre-upgrade")
-	must(t, err)
-	mustContain(t, log, "not checked: the release is not installed")
-
-	i.secrets[i.domain+"-members"] = ofType[*corev1.ConfigMap](template(t, i.release, "replicas: 5"))[0].Data
-	for values, want := range map[string]string{
-		"replicas: 1":                    "1 of 5 members running",
-		"replicas: 3\nquota: 1000000000": "2 of 5 members running",
-		"replicas: 3":                    "no pod responds",
-	} {
-		mustContain(t, fmt.Sprint(i.offer(template(t, i.release, values))), want)
-	}
-}
-
-func TestChartCheckJobWithPodDown(t *testing.T) {
-	releaseOnly(t)
-	t.Parallel()
-	i := newInstallation(t, "down")
-	i.release.values = tlsValues
-	i.apply(template(t, i.release, ""), "pre-upgrade")
-
-	const change = "quota: 1000000000"
-	docker(t, "stop", i.pods[0].Name)
-	i.down = i.pods[0].Name
-	awaitReady(t, i.pods[1:]...)
-	mustContain(t, fmt.Sprint(i.offer(template(t, i.release, change))), i.down+"."+i.domain+" is not ready", "OnDelete")
-	must(t, i.offer(template(t, i.release, "service: {type: NodePort}")))
-
-	// Without a quorum, a member still responds, and the upgrade may be its fix.
-	docker(t, "stop", i.pods[1].Name)
-	log, err := i.runJobs(template(t, i.release, change), "pre-upgrade")
-	must(t, err)
-	mustContain(t, log, "no pod reports that it is ready")
-	docker(t, "start", i.down, i.pods[1].Name)
-	i.down = ""
-	awaitReady(t, i.pods...)
-
-	// A bad template stops the last pod. Its fix replaces that pod first, so it may pass.
-	must(t, i.offer(template(t, i.release, "extraArgs: [--no-such-flag]")))
-	i.awaitLog(i.pods[2], "no-such-flag")
-	i.down = i.pods[2].Name
-	awaitReady(t, i.pods[:2]...)
-	must(t, i.offer(template(t, i.release, change)))
-	awaitReady(t, i.pods...)
-}
-
-func TestChartResizesUnderArgoCD(t *testing.T) {
-	releaseOnly(t)
-	t.Parallel()
-	i, app := newInstallation(t, "argo"), argoApplication{}
-	i.release.values = tlsValues
-	for _, size := range []int{3, 5, 3} {
-		i.apply(app.sync(template(t, i.release, fmt.Sprint("replicas: ", size))), "pre-upgrade")
-		i.checkVoters(size)
 	}
 }

@@ -118,7 +118,7 @@ func TestChartUpgradeKeepsObjects(t *testing.T) {
 			}
 			// The API server refuses a change of any other field.
 			was, is := ofType[*appsv1.StatefulSet](before)[0].Spec, ofType[*appsv1.StatefulSet](r.existing)[0].Spec
-			was.Template.Spec = is.Template.Spec
+			was.Template.Spec, was.MinReadySeconds = is.Template.Spec, is.MinReadySeconds
 			if !reflect.DeepEqual(was, is) {
 				t.Errorf("the StatefulSet changed from %v to %v", was, is)
 			}
@@ -150,6 +150,47 @@ func TestChartPodValues(t *testing.T) {
 	mustContain(t, custom(t, objects, "Certificate", "store-client"), `"secretName":"client"`, `"name":"clients"`,
 		`"*.store-peers.apps.svc.cluster.local"`, `"store.apps.svc.cluster.local"`, "client auth", "server auth")
 	mustContain(t, custom(t, objects, "Certificate", "store-peer"), `"secretName":"peer"`, `"kind":"ClusterIssuer"`)
+}
+
+// The image may hold a release without an audit log, which exits on an unknown flag.
+func TestChartAuditLog(t *testing.T) {
+	for values, want := range map[string]string{
+		"":                            "/var/lib/chorad/audit 128MiB",
+		"auditLog: {size: 1Gi}":       "/var/lib/chorad/audit 1Gi",
+		"auditLog: {size: 500000000}": "/var/lib/chorad/audit 500000000",
+		"auditLog: {enabled: false}":  "",
+	} {
+		set := ofType[*appsv1.StatefulSet](mustRender(t, release{name: "store", namespace: "apps", values: values}))[0]
+		member := set.Spec.Template.Spec.Containers[0]
+		var got []string
+		for _, variable := range member.Env {
+			if variable.Name == "ETCD_AUDIT_LOG" || variable.Name == "ETCD_AUDIT_LOG_SIZE" {
+				got = append(got, variable.Value)
+			}
+		}
+		if strings.Join(got, " ") != want || strings.Contains(fmt.Sprint(member.Args), "audit") {
+			t.Errorf("%q: got the variables %q and the flags %q, want only the variables %q", values, got, member.Args, want)
+		}
+	}
+}
+
+// A cluster's DNS can keep a pod's old address, or the absence of its name, for 30 seconds.
+func TestChartOutlastsDNSCaches(t *testing.T) {
+	for values, want := range map[string]bool{
+		"":                                      true,
+		"extraEnv: [{name: OTHER, value: any}]": true,
+		"extraEnv: [{name: ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION, value: 'true'}]": false,
+	} {
+		r := release{name: "store", namespace: "apps", values: "tls: {peerSecret: a}\n" + values}
+		set := ofType[*appsv1.StatefulSet](mustRender(t, r))[0].Spec
+		if got := slices.Contains(set.Template.Spec.Containers[0].Args, "--peer-skip-client-san-verification"); got != want {
+			t.Errorf("%q has the flag that skips reverse DNS: %v", values, got)
+		}
+		// A drain ignores minReadySeconds, and stops the third pod two delays after the first has started.
+		if delay := set.Template.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds; 2*delay <= 30 || delay+set.MinReadySeconds <= 30 {
+			t.Errorf("a pod is ready after %d s, and available %d s later", delay, set.MinReadySeconds)
+		}
+	}
 }
 
 // admits evaluates the rules that the chart can write for a pod in the same namespace.
@@ -238,9 +279,25 @@ func TestChartResizeJobs(t *testing.T) {
 			} else if slices.Contains(seen, "Job/"+job.Name) {
 				t.Errorf("%s does not run again", job.Name)
 			}
+			if limit := job.Spec.BackoffLimit; limit == nil || *limit != 0 {
+				t.Errorf("Kubernetes would run %s again after the next upgrade", job.Name)
+			}
 		}
 		if got := strings.Join(events, " "); got != hooks {
 			t.Errorf("size %d has the hooks %s", size, got)
+		}
+	}
+}
+
+func TestChartServiceOfSingleMember(t *testing.T) {
+	for values, want := range map[string]bool{
+		"replicas: 3": false,
+		"replicas: 1": true,
+		"replicas: 1\nservice: {extraSpec: {publishNotReadyAddresses: false}}": false,
+	} {
+		service := ofType[*corev1.Service](mustRender(t, release{name: "store", namespace: "apps", values: values}))[0]
+		if service.Name != "store" || service.Spec.PublishNotReadyAddresses != want {
+			t.Errorf("%q has the Service %v", values, service)
 		}
 	}
 }

@@ -23,12 +23,18 @@ image:
 
 clusterDomain: cluster.local # part of the stored peer URLs
 
+# An upgrade cannot change these. See "Enlarge the volumes" in docs/kubernetes.md.
 storage:
   size: 10Gi # at least four times the quota, plus 1 GiB for the WAL
   className: "" # the default class if empty
 
 quota: 2147483648 # bytes, or a size such as 8GiB or 500MB
 compactionRetention: 1h # "0" disables automatic compaction
+
+# Records who has changed each key, for `chorad history`. It is on the member's volume.
+auditLog:
+  enabled: true
+  size: 128MiB # of each member; bytes, or a size of at least 1MB
 
 resources:
   requests: {cpu: 500m, memory: 2Gi}
@@ -75,7 +81,7 @@ backup:
   credentialsSecret: ""
   instanceRole: false # use the node's EC2 role if there are no other credentials
   encryptTo: "" # an age public key
-  # No empty cluster is created over a backup, unless this is its newest history's ID.
+  # No empty cluster is created over a backup, unless this is its newest timeline's ID.
   startEmptyAfter: ""
   verifySchedule: "" # such as "17 3 * * *": a CronJob runs `chorad backup verify`
 
@@ -93,7 +99,7 @@ restore:
   snapshotClaim: "" # a PersistentVolumeClaim that holds a snapshot of etcd or chorad
   snapshotPath: snapshot.db # in that claim
   checkOnly: false # true: the members keep running, and a failed trial fails the upgrade
-  history: "" # an ID from `chorad backup list`, if the location has several histories
+  history: "" # an ID from `chorad backup list`, if the location has several timelines
   identitySecret: "" # a Secret whose `identity` is the age private key; also for verifySchedule
 
 console:

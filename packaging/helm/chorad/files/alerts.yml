@@ -122,6 +122,17 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has the {{ $labels.alarm }} alarm and refuses writes."
           runbook: docs/monitoring.md#choradalarm
+      - alert: ChoradAuditLogGap
+        expr: |
+          sum without (kind) (
+            (chorad_audit_dropped_lines_total > 0
+              unless count_over_time(chorad_audit_dropped_lines_total[10m] offset 10m))
+            or increase(chorad_audit_dropped_lines_total[10m])
+          ) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has lost lines of its audit log."
+          runbook: docs/monitoring.md#choradauditloggap
 
   - name: chorad-integrity
     rules:

@@ -95,6 +95,16 @@ resources:
     storage: {{ quote .Values.storage.size }}
 {{- end }}
 
+{{/* A Kubernetes quantity in whole bytes. The API server rewrites 0.5Gi as 512Mi, for example. */}}
+{{- define "chorad.quantity" -}}
+{{- $unit := regexFind "(m|k|[KMGTPE]i?)$" . }}
+{{- $bytes := trimSuffix $unit . | float64 }}
+{{- range until (get (dict "k" 1 "K" 1 "M" 2 "G" 3 "T" 4 "P" 5 "E" 6) (trunc 1 $unit) | int) }}
+{{- $bytes = mulf $bytes (ternary 1024 1000 (hasSuffix "i" $unit)) }}
+{{- end }}
+{{- divf $bytes (ternary 1000 1 (eq $unit "m")) | ceil | int64 }}
+{{- end }}
+
 {{/* The items of a list that may be missing, each on a new line. */}}
 {{- define "chorad.items" -}}
 {{- range . }}

@@ -19,6 +19,12 @@ spec:
           valueFrom: {configMapKeyRef: {name: {{ .Name }}-members, key: members}}
         - name: START_EMPTY_AFTER
           valueFrom: {configMapKeyRef: {name: {{ .Name }}-members, key: startEmptyAfter}}
+        {{- if .Values.auditLog.enabled }}
+        {{- $size := .Values.auditLog.size }}
+        # An older image only warns about unknown variables, but exits on unknown flags.
+        - {name: ETCD_AUDIT_LOG, value: /var/lib/chorad/audit}
+        - {name: ETCD_AUDIT_LOG_SIZE, value: {{ ternary $size (int64 $size) (kindIs "string" $size) | quote }}}
+        {{- end }}
         {{- include "chorad.items" .Values.extraEnv | indent 8 }}
       args:
         - cluster
@@ -50,6 +56,13 @@ spec:
         - --peer-key-file=/tls/peer/tls.key
         - --peer-trusted-ca-file=/tls/peer/ca.crt
         - --peer-client-cert-auth
+        {{- /*
+        A wildcard certificate passes the address check only by reverse DNS, which caches that a
+        new pod has no name. The server refuses a flag that is also set as a variable.
+        */}}
+        {{- if not (contains "PEER_SKIP_CLIENT_SAN_VERIFICATION" (toJson .Values.extraEnv)) }}
+        - --peer-skip-client-san-verification
+        {{- end }}
         {{- end }}
         {{- with .Values.backup.url }}
         - {{ print "--backup-url=" . | quote }}
@@ -76,8 +89,11 @@ spec:
         periodSeconds: 10
         timeoutSeconds: 10
         failureThreshold: 6
+      # DNS can serve a pod's old address for 30 s, so two new pods may reach only the leader.
+      # After two of these delays, the second one finds the first. A drain waits only for readiness.
       readinessProbe:
         httpGet: {path: /readyz, port: metrics}
+        initialDelaySeconds: 20
         periodSeconds: 2
         timeoutSeconds: 5
         failureThreshold: 3

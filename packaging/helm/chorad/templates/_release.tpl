@@ -27,6 +27,7 @@ runAsUser: 2379
 runAsGroup: 2379
 fsGroup: 2379
 tls: {requireClientCertificate: true}
+auditLog: {enabled: true, size: 128MiB}
 auth: {}
 service: {type: ClusterIP}
 networkPolicy: {enabled: true}

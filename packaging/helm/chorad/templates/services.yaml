@@ -9,7 +9,9 @@ metadata:
   annotations: {{ .Values.service.annotations | default dict | toJson }}
 spec:
   type: {{ .Values.service.type }}
-  {{- with .Values.service.extraSpec }}
+  {{- /* Clients of a single member have no other pod, so the readiness probe's delay would only prolong a restart. */}}
+  {{- $single := ternary (dict "publishNotReadyAddresses" true) dict (eq (int .Values.replicas) 1) }}
+  {{- with mergeOverwrite $single (.Values.service.extraSpec | default dict) }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
   selector: {{- include "chorad.memberSelector" . | nindent 4 }}

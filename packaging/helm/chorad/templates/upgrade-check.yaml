@@ -8,21 +8,37 @@
 {{- $set := .Installed }}
 {{- $restarts := and (ne $hash (dig "metadata" "annotations" "chorad/pod-hash" "" $set)) (ne (dig "spec" "updateStrategy" "type" "" $set) "OnDelete") }}
 {{- $ready := dig "status" "readyReplicas" 0 $set | int }}
-{{- if and $restarts (gt $ready 0) (lt $ready (int $set.spec.replicas)) }}
+{{- /* Since 1.37, an update first stops all pods that have been ready for less than minReadySeconds. */}}
+{{- $stopsRecent := semverCompare ">=1.37.0-0" .Capabilities.KubeVersion.Version }}
+{{- if and $restarts (gt $ready 0) (or $stopsRecent (lt $ready (int $set.spec.replicas))) }}
 {{- /* Surplus pods do not count: a hook removes their members first. */}}
 {{- $down := "" }}
-{{- range $i := until (min $set.spec.replicas .Values.replicas | int) }}
+{{- $size := min $set.spec.replicas .Values.replicas | int }}
+{{- $running := 0 }}
+{{- $recent := list }}
+{{- range $i := until $size }}
 {{- $name := printf "%s-%d" $.Name $i }}
 {{- $pod := lookup "v1" "Pod" $.Release.Namespace $name }}
-{{- $isReady := false }}
+{{- $readySince := "" }}
 {{- range dig "status" "conditions" list $pod }}
-{{- $isReady = or $isReady (and (eq .type "Ready") (eq .status "True")) }}
+{{- if and (eq .type "Ready") (eq .status "True") }}
+{{- $readySince = toDate "2006-01-02T15:04:05Z07:00" (toString .lastTransitionTime) }}
 {{- end }}
-{{- if or (not $isReady) (dig "metadata" "deletionTimestamp" "" $pod) }}
+{{- end }}
+{{- if or (not $readySince) (dig "metadata" "deletionTimestamp" "" $pod) }}
 {{- $down = $down | default $name }}
 {{- else if $down }}
 {{- fail (printf "%s is not ready, and the upgrade would also stop %s. Repair that member first. If it needs this upgrade, set the StatefulSet's updateStrategy to OnDelete first; see \"Upgrade\" in docs/kubernetes.md." $down $name) }}
+{{- else }}
+{{- $running = add1 $running }}
+{{- if le (sub now.Unix $readySince.Unix) 15 }}
+{{- $recent = append $recent $name }}
 {{- end }}
+{{- end }}
+{{- end }}
+{{- $quorum := add1 (div $size 2) }}
+{{- if and $stopsRecent (gt $size 1) (ge $running $quorum) (lt (sub $running (len $recent)) $quorum) }}
+{{- fail (printf "the upgrade would lose the quorum, because Kubernetes would immediately stop the pods that have only just become ready: %s. Run it again in 15 seconds." (join ", " $recent)) }}
 {{- end }}
 {{- end }}
 

@@ -51,13 +51,6 @@ func eventually(t *testing.T, attempt func() error) {
 	}
 }
 
-// releaseOnly leaves a test to `scripts/test --release`.
-func releaseOnly(t *testing.T) {
-	if os.Getenv("CHORAD_RELEASE") != "1" {
-		t.Skip("release tier")
-	}
-}
-
 // node stands in for the nodes of a cluster: a Docker network without a route to the
 // outside, and a directory for the volumes.
 type node struct {
@@ -67,9 +60,9 @@ type node struct {
 	secrets map[string]map[string]string // and ConfigMaps
 }
 
-func newNode(t *testing.T, domain string, options ...string) *node {
+func newNode(t *testing.T, domain string) *node {
 	n := &node{t, domain, t.TempDir(), map[string]map[string]string{}}
-	docker(t, slices.Concat([]string{"network", "create", "--internal"}, options, []string{domain})...)
+	docker(t, "network", "create", "--internal", domain)
 	t.Cleanup(func() { _, _ = run("docker", "network", "rm", domain) })
 	return n
 }
@@ -100,9 +93,6 @@ func (n *node) once(args ...string) (string, error) {
 // volume returns the directory of a pod's volume. A new one gets the pod's fsGroup.
 func (n *node) volume(pod *corev1.Pod, name string) string {
 	source := pod.Spec.Volumes[slices.IndexFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == name })]
-	if source.HostPath != nil {
-		return filepath.Join(n.dir, pod.Name, source.HostPath.Path)
-	}
 	group := int(*pod.Spec.SecurityContext.FSGroup)
 	if claim := source.PersistentVolumeClaim; claim != nil {
 		dir := filepath.Join(n.dir, claim.ClaimName)
@@ -112,10 +102,6 @@ func (n *node) volume(pod *corev1.Pod, name string) string {
 		return dir
 	}
 	dir := n.t.TempDir()
-	if source.EmptyDir != nil {
-		must(n.t, os.Chmod(dir, 0o777))
-		return dir
-	}
 	must(n.t, os.Chmod(dir, 0o755))
 	for key, content := range n.secrets[source.Secret.SecretName] {
 		must(n.t, os.WriteFile(dir+"/"+key, []byte(content), os.FileMode(*source.Secret.DefaultMode)))
@@ -126,11 +112,6 @@ func (n *node) volume(pod *corev1.Pod, name string) string {
 
 func (n *node) environment(pod *corev1.Pod) map[string]string {
 	variables := map[string]string{}
-	for _, from := range pod.Spec.Containers[0].EnvFrom {
-		for key, value := range n.secrets[from.SecretRef.Name] {
-			variables[key] = value
-		}
-	}
 	for _, variable := range pod.Spec.Containers[0].Env {
 		variables[variable.Name] = variable.Value
 		switch from := variable.ValueFrom; {
@@ -138,13 +119,7 @@ func (n *node) environment(pod *corev1.Pod) map[string]string {
 		case from.SecretKeyRef != nil:
 			variables[variable.Name] = n.secrets[from.SecretKeyRef.Name][from.SecretKeyRef.Key]
 		case from.ConfigMapKeyRef != nil:
-			value, ok := n.secrets[from.ConfigMapKeyRef.Name][from.ConfigMapKeyRef.Key]
-			variables[variable.Name] = value
-			if optional := from.ConfigMapKeyRef.Optional; !ok && (optional == nil || !*optional) {
-				n.t.Errorf("%s cannot start without the key %s", pod.Name, from.ConfigMapKeyRef.Key)
-			} else if !ok {
-				delete(variables, variable.Name)
-			}
+			variables[variable.Name] = n.secrets[from.ConfigMapKeyRef.Name][from.ConfigMapKeyRef.Key]
 		case from.FieldRef.FieldPath == "metadata.name":
 			variables[variable.Name] = pod.Name
 		}
@@ -185,9 +160,6 @@ func probe(pod *corev1.Pod, p *corev1.Probe) error {
 		return fmt.Errorf("%s is not running: %s", pod.Name, found)
 	}
 	host, port := fields[2], p.HTTPGet.Port.IntVal
-	if p.HTTPGet.Host != "" {
-		host = p.HTTPGet.Host
-	}
 	for _, named := range pod.Spec.Containers[0].Ports {
 		if named.Name == p.HTTPGet.Port.StrVal {
 			port = named.ContainerPort

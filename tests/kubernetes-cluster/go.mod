@@ -1,0 +1,3 @@
+module chorad.tests/kubernetes-cluster
+
+go 1.26.0
