@@ -36,8 +36,11 @@ API_OPTIONS = ["-timeout", "60m", "-parallel", "6"]
 API = Package("api", ROOT / "tests/api", ENV, API_OPTIONS)
 CONSOLE = Package("console", ROOT / "tests/console", ENV, ["-timeout", "60m", "-parallel", "3"])
 HELM = Package("kubernetes", ROOT / "tests/helm", ENV, ["-timeout", "60m", "-parallel", "5"])
+CLUSTER = Package("kubernetes-cluster", ROOT / "tests/kubernetes-cluster", ENV,
+                  ["-timeout", "60m", "-parallel", "8",
+                   "-exec", str(ROOT / "tests/kubernetes-cluster/cluster")])
 # The folders that the step `harness` leaves to other steps.
-OWN_STEP = [API.folder, CONSOLE.folder, HELM.folder,
+OWN_STEP = [API.folder, CONSOLE.folder, HELM.folder, CLUSTER.folder,
             *(API.folder / name for name in ("image", "tarball", "arm64", "patroni"))]
 
 
@@ -108,6 +111,13 @@ def kubernetes(ctx: Context) -> None:
         gotest.run_package(ctx, HELM)
 
 
+def kubernetes_cluster(ctx: Context) -> None:
+    programs = ROOT / "tests/tools/kubernetes"
+    if (_ready(ctx, CLUSTER.suite) and docker_image(ctx, CLUSTER.suite, "minimal")
+            and ctx.prepare("kubernetes build", programs, [programs / "build"])):
+        gotest.run_package(ctx, CLUSTER)
+
+
 def patroni(ctx: Context) -> None:
     """Only this step needs the PostgreSQL server, so scripts/test does not install it."""
     folder = API.folder / "patroni"
@@ -119,7 +129,7 @@ def patroni(ctx: Context) -> None:
 def vet(ctx: Context) -> None:
     """Also the only step that compiles the benchmark."""
     if ctx.go("vet"):
-        for module in ("api", "console", "abuse", "bench/compare", "helm"):
+        for module in ("api", "console", "abuse", "bench/compare", "helm", "kubernetes-cluster"):
             ctx.check(f"vet {module}", ["go", "vet", "./..."], ROOT / "tests" / module)
         ctx.check("bench/compare build", ["go", "build", "-o", os.devnull, "."],
                   ROOT / "tests/bench/compare")

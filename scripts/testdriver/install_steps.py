@@ -18,11 +18,15 @@ def _run_package(ctx: Context, step: str, folder: str, env: Env = ENV) -> None:
 
 
 def _package(ctx: Context, step: str, *options: str) -> Path | None:
-    """Runs scripts/package, and returns the folder with its files."""
+    """Runs scripts/package, and returns the folder with its files.
+
+    A test's result must not depend on the updates that Debian has published today.
+    """
     folder = ROOT / "build/packages" / step
     shutil.rmtree(folder, ignore_errors=True)
     built = ctx.server() and ctx.prepare(f"{step} scripts/package", RELEASE.path,
-                                         [ROOT / "scripts/package", *options, folder])
+                                         [ROOT / "scripts/package", "--allow-outdated", *options,
+                                          folder])
     return folder if built else None
 
 

@@ -13,6 +13,7 @@ STEPS: dict[str, tuple[Step, str]] = {
     "lint": (static_steps.lint, "linters and type checkers on new files (scripts/lint)"),
     "dialect": (static_steps.dialect, "the C conventions in CONTRIBUTING.md"),
     "build": (Context.server, "the release build"),
+    "figures": (static_steps.figures, "the README and the manual quote the current benchmark results"),
     "version": (static_steps.version, "the server, the chart and the changelog have one version"),
     "layers": (static_steps.layers, "modules use only the modules that they link"),
     "unit": (c_steps.unit, "unit tests and Raft scenarios"),
@@ -46,7 +47,8 @@ STEPS: dict[str, tuple[Step, str]] = {
     "faults": (script_steps.faults, "kills, partitions and disk faults (scripts/faults)"),
     "image": (script_steps.image, "only Debian's base image, for docker and package"),
     "docker": (script_steps.docker, "the compose cluster and its documented commands"),
-    "kubernetes": (go_steps.kubernetes, "the Helm chart and the kubeadm pod, in containers"),
+    "kubernetes": (go_steps.kubernetes, "the Helm chart's rendering, and its pods in Docker"),
+    "kubernetes-cluster": (go_steps.kubernetes_cluster, "the kubeadm pod and the chart, in a real cluster"),
     "containers": (install_steps.containers, "the image, with other images' commands and volumes"),
     "tarball": (install_steps.tarball, "the tarball, in containers that have only BusyBox"),
     "systemd": (install_steps.systemd, "the package, the tarball and a cluster under systemd-nspawn"),
@@ -64,7 +66,7 @@ STEPS: dict[str, tuple[Step, str]] = {
 FAST: Tier = [[Lane("format build dialect layers unit seeds-quick")]]
 
 QUICK: Tier = [
-    [Lane("format build version")],
+    [Lane("format figures build version")],
     [Lane("api-quick"), Lane("unit"), Lane("selftest layers seeds-quick", background=True)],
 ]
 
@@ -82,4 +84,5 @@ EXTENDED: Tier = [
 
 RELEASE: Tier = [[Lane(" ".join([
     "unit asan tsan api api-asan api-tsan console harness interop kubernetes seeds plants",
-    "sim-asan fuzz tidy lint dialect patroni systemd arm64", *map("-".join, PLATFORMS)]))]]
+    "sim-asan fuzz tidy lint dialect patroni kubernetes-cluster systemd arm64",
+    *map("-".join, PLATFORMS)]))]]

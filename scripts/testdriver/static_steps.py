@@ -46,7 +46,9 @@ def version(ctx: Context) -> None:
     fields = dict(re.findall(r"(?m)^(.*?): (.*)$", printed))
     copies = re.findall(r"(?m)^(?:version|appVersion): (.*)",
                         (ROOT / "packaging/helm/chorad/Chart.yaml").read_text())
-    copies += re.findall(r"(?m)^## (?!Unreleased$)(.*)", (ROOT / "CHANGELOG.md").read_text())[:1]
+    heading = re.findall(r"(?m)^## (?!Unreleased$)(.*)", (ROOT / "CHANGELOG.md").read_text())[0]
+    dated = re.fullmatch(r"(\S+) - \d{4}-\d\d-\d\d", heading)
+    copies.append(dated[1] if dated else f"{heading} without a date")
     head = ctx.run("version", ["git", "--git-dir=.git", "rev-parse", "HEAD"])
     if copies != [fields["chorad Version"]] * 3:
         ctx.report.fail("version", f"{printed}error: Chart.yaml and CHANGELOG.md have {copies}")
@@ -54,6 +56,10 @@ def version(ctx: Context) -> None:
         ctx.report.fail("version", f"{printed}error: the commit is {head.output}")
     else:
         ctx.report.ok("version")
+
+
+def figures(ctx: Context) -> None:
+    ctx.check("figures", [linters.PYTHON, "-B", ROOT / "scripts/figures", "--check"])
 
 
 def formatting(ctx: Context) -> None:

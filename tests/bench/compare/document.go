@@ -1,7 +1,11 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -9,12 +13,24 @@ import (
 // targetColumns are printed, but not written to the manual.
 var targetColumns = []string{" target ", " met ", " below etcd "}
 
+// release names the measured version. Until the changelog's newest entry is a release, the
+// program still has the version of the previous one.
+func (b *bench) release() string {
+	out, _ := exec.Command(b.chorad, "--version").Output()
+	_, version, _ := strings.Cut(string(out), "chorad Version: ")
+	version, _, _ = strings.Cut(version, "\n")
+	if changes, _ := os.ReadFile(filepath.Join(b.root, "CHANGELOG.md")); bytes.Contains(changes, []byte("\n## Unreleased\n")) {
+		return "after " + version
+	}
+	return version
+}
+
 // forManual drops the target columns from the tables in a report. The manual describes
 // the machine once, so the first line names only what differs between runs.
 func (b *bench) forManual(results string, share float64) string {
 	var t strings.Builder
-	fmt.Fprintf(&t, "- chorad %s, %s; fdatasync %s; other programs %.0f %%",
-		b.commit, b.began.UTC().Format("2006-01-02"), syncTime(b.dir), share*100)
+	fmt.Fprintf(&t, "- chorad %s (build %s), %s; fdatasync %s; other programs %.0f %%",
+		b.release(), b.commit, b.began.UTC().Format("2006-01-02"), syncTime(b.dir), share*100)
 	if reps := b.repetitions(); reps > 1 {
 		fmt.Fprintf(&t, "; medians of %d repetitions", reps)
 	}

@@ -93,7 +93,7 @@ func (b *bench) machine() []string {
 // describeCommit ignores changes to the manual, which --write makes.
 func describeCommit(root string) string {
 	commit := said("git", "-C", root, "describe", "--always")
-	if exec.Command("git", "-C", root, "diff", "--quiet", "HEAD", "--", ".", ":!docs").Run() != nil {
+	if exec.Command("git", "-C", root, "diff", "--quiet", "HEAD", "--", ".", ":!docs", ":!README.md").Run() != nil {
 		commit += "-dirty"
 	}
 	return commit

@@ -22,6 +22,7 @@ type bench struct {
 	root, tools, dir string
 	chorad           string
 	baseline         string // the binary of an earlier chorad, or empty
+	kubernetes       string // the directory of its programs
 	commit           string
 	reps             int
 	only             []string
@@ -305,6 +306,7 @@ func main() {
 	flag.StringVar(&b.chorad, "chorad", "", "chorad's binary")
 	flag.StringVar(&b.baseline, "baseline", "", "the binary of an earlier chorad, to compare with")
 	flag.StringVar(&b.tools, "tools", "", "where etcd and benchmark are")
+	flag.StringVar(&b.kubernetes, "kubernetes", "", "where kube-apiserver is")
 	flag.StringVar(&parent, "dir", os.TempDir(), "where data goes")
 	flag.StringVar(&only, "only", "", "works or groups, with commas between")
 	flag.StringVar(&document, "write", "", "document to write the table to")

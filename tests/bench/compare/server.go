@@ -107,13 +107,16 @@ func (s *server) place() error {
 
 // launch runs the program, and doesn't wait for it.
 func (s *server) launch() error {
+	return s.execute(s.cgroup.wrap(slices.Concat(s.prefix, []string{s.binary}, s.flags()))...)
+}
+
+func (s *server) execute(args ...string) error {
 	log, err := os.OpenFile(filepath.Join(s.dir, "log"),
 		os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	args := s.cgroup.wrap(slices.Concat(s.prefix, []string{s.binary}, s.flags()))
 	s.cmd = exec.Command(args[0], args[1:]...)
 	if s.elsewhere {
 		s.cmd = exec.Command("chrt", append([]string{"--idle", "0"}, s.cmd.Args...)...)

@@ -192,6 +192,7 @@ func works(b *bench) []work {
 		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube),
 		overloadWorks(b.overload), backupWorks(b.backup), mixedTLSWorks(),
 		degradedWorks(), cloudWorks(), waitingWorks(), []work{
+			apiServerWork(b.overload),
 			compactionWork(b.overload),
 			growthWork(b.overload),
 			hugeWork(b.overload),
