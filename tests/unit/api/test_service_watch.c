@@ -3,6 +3,7 @@
 #include "test_service_member.h"
 
 #include "net/grpc/local.h"
+#include "services/service_limits.h"
 
 static const ProtobufCMessageDescriptor *const response =
     &etcdserverpb__watch_response__descriptor;
@@ -331,7 +332,7 @@ struct inside_client {
     struct rpc_local *local;
     size_t waiting; /* answers, when all had been asked */
     size_t heard;
-    int64_t first_id; /* the watcher that was told of an event first */
+    size_t far_events; /* that arrived before the near watcher's event */
     int64_t rev;
 };
 
@@ -407,6 +408,7 @@ static void a_client_that_only_asks_is_held_back(void **state)
 /* One that watches from long ago, and from just now. */
 
 #define HISTORY 12000 /* more than near_revs, by two scans */
+#define NEAR_ID 1
 
 static void write_history(struct loop_task *task)
 {
@@ -429,9 +431,10 @@ static void hear_event(void *user, struct bytes message)
 
     if (got->n_events == 0)
         return;
-    if (c->heard == 0)
-        c->first_id = got->watch_id;
-    if (++c->heard == 2)
+    if (got->watch_id == NEAR_ID)
+        c->far_events = c->heard;
+    c->heard += got->n_events;
+    if (c->heard == HISTORY + 1)
         uv_sem_post(&c->member->sem);
 }
 
@@ -456,21 +459,22 @@ static void watch_far_and_near(struct loop_task *task)
     struct inside_client *c = container_of(task, struct inside_client, task);
 
     open_inside(c, &handler);
-    watch_inside(c, "far", c->rev - HISTORY);
+    watch_inside(c, "h", c->rev - HISTORY);
     watch_inside(c, "near", c->rev);
 }
 
+/* The two kinds of scans alternate, and earlier tests decide which is next. So
+ * one scan for the far watcher may come first. */
 static void who_is_near_neednt_wait_for_who_is_far(void **state)
 {
     struct member *m = *state;
     struct inside_client c = {.member = m};
 
     on_member_loop(m, write_history);
-    c.rev = put_key(m, "far", "1", 0);
-    (void)put_key(m, "near", "1", 0);
+    c.rev = put_key(m, "near", "1", 0);
     run_inside(&c, watch_far_and_near);
     run_inside(&c, leave_at_last);
-    assert_int_equal(c.first_id, 1);
+    assert_in_range(c.far_events, 0, service_limits()->catch_up_revs);
 }
 
 /* One that leaves with very many watchers. */
