@@ -1,6 +1,7 @@
 package access
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -48,6 +49,32 @@ func TestRevocationEndsLogins(t *testing.T) {
 			}
 		}
 	}
+}
+
+// As in etcd, an outdated JWT fails every transaction, but a list of leases only if a key has to be checked.
+func TestOutdatedJWTInRequestsWithoutKeys(t *testing.T) {
+	t.Parallel()
+	key := harness.WriteFile(t, filepath.Join(harness.Memory(t), "key"), "a shared secret", 0o600)
+	p := startPlain(t, "--auth-token", "jwt,sign-method=HS256,priv-key="+key)
+	kv, leases, ctx := pb.NewKVClient(p.conn), pb.NewLeaseClient(p.conn), p.as("app")
+	lease, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 600})
+	harness.Must(t, err)
+	requireOutdated := func(request string, err error) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), "revision of auth store is old") {
+			t.Errorf("%s: got %v", request, err)
+		}
+	}
+
+	p.root("role add other")
+	_, err = kv.Txn(ctx, &pb.TxnRequest{})
+	requireOutdated("an empty transaction", err)
+	_, err = leases.LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
+	harness.Must(t, err)
+
+	p.root(fmt.Sprintf("put /app/key value --lease %x", lease.ID))
+	_, err = leases.LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
+	requireOutdated("a list of leases with a key", err)
 }
 
 func TestMistakes(t *testing.T) {

@@ -60,6 +60,9 @@ int access_ask_txn(const struct rpc_call *call,
     struct auth_who who;
     int err = call_identify_for_check(call, &who);
 
+    /* As in etcd, an outdated JWT fails even if there is no key to check. */
+    if (err == 0 && who.rev != 0 && who.rev < rev)
+        err = ERR_AUTH_OLD_REVISION;
     if (err == 0)
         err = request_permit_txn(services_of(call)->auth, NULL, &who, req);
     return end_access_check(access, rev, err);

@@ -78,16 +78,6 @@ static struct inspection *new_inspection(struct rpc_call *call)
     return NULL;
 }
 
-/* Fails if the caller's JWT has become outdated during the call. */
-static int recheck(const struct rpc_call *call,
-                   const struct inspection *inspection)
-{
-    return inspection->who.rev != 0 &&
-                   inspection->who.rev < auth_revision(services_of(call)->auth)
-               ? ERR_AUTH_OLD_REVISION
-               : 0;
-}
-
 struct query {
     struct node_lease_query node;
     struct inspection *inspection;
@@ -270,8 +260,6 @@ static void check_leases(struct loop_task *task)
         node_run(services_of(call)->node, &inspection->more);
         return;
     }
-    if (inspection->err == 0)
-        inspection->err = recheck(call, inspection);
     loop_job_start(inspection->job, false);
 }
 
