@@ -65,6 +65,8 @@ type Server struct {
 	cmd    *exec.Cmd
 	exited chan struct{} // closed when the process has been waited for
 	err    error         // what Wait returned
+
+	panicExcused bool
 }
 
 // Start runs a server and waits until it answers; a failure ends the test.
@@ -119,6 +121,9 @@ func New(t testing.TB, opts Options) *Server {
 	return s
 }
 
+// ExcusePanic keeps a Go panic in the log from failing the test, for a known bug of etcd.
+func (s *Server) ExcusePanic() { s.panicExcused = true }
+
 // end ends the process with the test. A build with sanitizers is ended in the
 // gentle way, so that it reports what it has leaked.
 func (s *Server) end() {
@@ -130,6 +135,9 @@ func (s *Server) end() {
 		"ERROR: LeakSanitizer", "WARNING: ThreadSanitizer",
 		"runtime error: "} {
 		log := s.Log()
+		if s.panicExcused {
+			log = strings.ReplaceAll(log, "panic: runtime error: ", "")
+		}
 		if i := strings.Index(log, report); i >= 0 {
 			s.t.Errorf("%s:\n%.4000s", s.Binary, log[i:])
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -218,11 +219,12 @@ func (l *lab) await(what string, attempt func() error) {
 
 func failExited(h *host) { fail("%v has exited (%v):\n%s", h, h.ExitError(), lastWords(h)) }
 
+// logLine matches a message of either server, and the one frame of Go's stack traces that etcd350Replay needs.
+var logLine = regexp.MustCompile(`^(\{|panic|chorad|go\.etcd\.io/\S*\.UpdateRaftAttributes\()`)
+
 // lastWords returns the end of the server log without Go's stack traces.
 func lastWords(h *host) string {
-	lines := slices.DeleteFunc(strings.Split(h.Log(), "\n"), func(line string) bool {
-		return !strings.HasPrefix(line, "{") && !strings.HasPrefix(line, "panic") && !strings.HasPrefix(line, "chorad")
-	})
+	lines := slices.DeleteFunc(strings.Split(h.Log(), "\n"), func(line string) bool { return !logLine.MatchString(line) })
 	text := ""
 	for _, line := range lines[max(0, len(lines)-3):] {
 		line, _, _ = strings.Cut(line, `,"stacktrace"`)

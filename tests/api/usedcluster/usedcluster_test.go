@@ -99,9 +99,9 @@ func (l *lab) runPlan(p plan) {
 }
 
 // etcd350Replay matches a panic of etcd 3.5.0 at startup. It reads the members from the database, and
-// then replays the removal of one that is no longer there (etcd's bug 13348). That depends on the
+// then replays the removal or update of one that is no longer there (etcd's bug 13348). That depends on the
 // index of its last Raft snapshot, so a plan cannot avoid it.
-var etcd350Replay = regexp.MustCompile(`(?s)^\w+ \(etcd-3\.5\.0\) has exited.*unexpected removal of unknown remote peer`)
+var etcd350Replay = regexp.MustCompile(`(?s)^\w+ \(etcd-3\.5\.0\) has exited.*(unexpected removal of unknown remote peer|nil pointer.*UpdateRaftAttributes)`)
 
 // report fails the test, unless chorad has not run yet, or the failure is a known one of etcd.
 func (l *lab) report(p plan, done []string, problem string) {
@@ -116,6 +116,9 @@ func (l *lab) report(p plan, done []string, problem string) {
 	} else {
 		l.t.Log("no verdict, because etcd has failed by itself; ", text)
 		l.counts[withoutVerdict]++
+		for _, h := range l.hosts {
+			h.ExcusePanic()
+		}
 	}
 	if keep := os.Getenv("CHORAD_KEEP"); keep != "" {
 		l.keepFiles(filepath.Join(keep, fmt.Sprint("seed-", p.seed)))
