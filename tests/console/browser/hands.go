@@ -78,13 +78,13 @@ const still = `async (name) => {
 	return before && at && before.every((x, i) => x === at[i]) ? at : null;
 }`
 
-// guard swallows the next click if it misses the button at a point, and records that in
-// window.missed. The page can redraw and move the button before the click arrives.
+// guard swallows the next click if it misses the button or link at a point, and records that in
+// window.missed. The page can redraw and move that target before the click arrives.
 const guard = `([x, y]) => {
-	const button = document.elementFromPoint(x, y)?.closest("button");
+	const target = document.elementFromPoint(x, y)?.closest("button, a");
 	window.missed = false;
 	window.guard = (event) => {
-		if (!button || button.contains(event.target)) return;
+		if (!target || target.contains(event.target)) return;
 		window.missed = true;
 		event.preventDefault();
 		event.stopImmediatePropagation();
