@@ -15,6 +15,7 @@
 #include <fts.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -182,6 +183,24 @@ static int move_dir_aside(const char *dir, const char *name,
     return err;
 }
 
+/* A restore from the old data looks for its WAL in that data's directory. A failure must
+ * not end this restore, because the old member has already been moved aside. */
+static void link_old_wal(const char *old_data, const char *old_wal)
+{
+    struct data_path member = data_path(old_data, DATA_MEMBER);
+    struct data_path link = data_path(old_data, DATA_WAL);
+
+    if (!file_exists(member.text) || !file_exists(old_wal))
+        return;
+    if (symlink(old_wal, link.text) != 0 ||
+        file_sync_dir(member.text, NULL) < 0)
+        (void)fprintf(stderr,
+                      "Warning: cannot create the link %s: %s. Before you "
+                      "return to the old "
+                      "data, make that path a link to %s.\n",
+                      link.text, strerror(errno), old_wal);
+}
+
 /* An empty peers file keeps a member without data from founding a cluster, or from
  * rejoining the old one, if the command is interrupted. */
 static int record_restore(const struct host_restore *r, struct errmsg *msg)
@@ -222,8 +241,12 @@ int restore_move_aside(const struct host_restore *r, struct errmsg *msg)
         file_exists(data_path(data_dir, name).text))
         (void)puts("To return to it, restore with that directory as --from, "
                    "and with --skip-hash-check.");
-    if (err == 0 && r->wal_dir != NULL)
-        err = move_dir_aside(r->wal_dir, name, LOG_ENTRIES, msg);
+    if (err < 0 || r->wal_dir == NULL)
+        return err;
+    err = move_dir_aside(r->wal_dir, name, LOG_ENTRIES, msg);
+    if (err == 0)
+        link_old_wal(data_path(data_dir, name).text,
+                     data_path(r->wal_dir, name).text);
     return err;
 }
 

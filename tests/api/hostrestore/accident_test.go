@@ -58,3 +58,29 @@ func TestRestoresKeepTheAuditLog(t *testing.T) {
 		t.Error("the member warns about the audit log")
 	}
 }
+
+// The old data and the old WAL are moved aside in different directories.
+func TestReturnToOldDataWithWALDirectory(t *testing.T) {
+	t.Parallel()
+	h := harness.NewManagedHost(t, "m1")
+	h.Run("init", "--name", "m1", "--wal-dir", filepath.Join(h.Dir, "wal"))
+	h.FinishSetup()
+	snapshot := saveSnapshot(h)
+	harness.ShutdownManaged(h)
+
+	// The store lacks the last write, as after a crash.
+	store, older := filepath.Join(h.Dir, "data/member/kv"), filepath.Join(h.Dir, "older")
+	harness.Run(t, "cp", "-a", store, older).Expect(t, 0, "")
+	h.Restart()
+	put(h, "only-in-wal")
+	harness.ShutdownManaged(h)
+	harness.Must(t, os.RemoveAll(store))
+	harness.Must(t, os.Rename(older, store))
+
+	harness.RequireText(t, h.Run("restore", "--from", snapshot), "To return to it")
+	old, err := filepath.Glob(filepath.Join(h.Dir, "data/before-restore-*"))
+	harness.Must(t, err)
+	h.Run("restore", "--from", old[0], "--skip-hash-check")
+	h.FinishSetup()
+	harness.RequireManaged(t, "only-in-wal", h)
+}
