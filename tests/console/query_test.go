@@ -60,6 +60,36 @@ func TestQuery(t *testing.T) {
 	u.see("/query")
 }
 
+func TestQueryDisarmsAlarms(t *testing.T) {
+	m := start(t)
+	u := visit(t, m, "#/query")
+	m.call("/v3/maintenance/alarm", object{"action": "ACTIVATE", "alarm": "NOSPACE",
+		"memberID": m.call("/console/v1/session", object{})["member"]})
+	u.typed("alarm list", "alarm:NOSPACE")
+	u.typed("alarm disarm", "alarm:NOSPACE")
+	if left := m.call("/v3/maintenance/alarm", object{"action": "GET"})["alarms"]; left != nil {
+		t.Errorf("the alarms %v are still active", left)
+	}
+}
+
+// A substitution cannot delete anything that the user has not confirmed.
+func TestQueryConfirmsSubstitutions(t *testing.T) {
+	m := start(t)
+	for key, value := range map[string]string{"/a/1": "", "/b/1": "", "/b/2": "", "/folder": "/a/"} {
+		m.put(key, value)
+	}
+	u := visit(t, m, "#/query")
+	u.typed("put /count $(del /b/ --prefix)", "needs confirmation")
+
+	u.warns("del $(get /folder --print-value-only) --prefix", "deletes 1 key")
+	m.put("/folder", "/b/")
+	u.press(kb.Enter)
+	await(t, "the deletion of /a/", func() bool { return m.count("/a/") == "" })
+	if count := m.count("/b/"); count != "2" {
+		t.Errorf("/b/ has %q keys, want 2", count)
+	}
+}
+
 // What the documentation has people type for a cluster in containers runs here, too.
 func TestDocumentedLines(t *testing.T) {
 	m := start(t)

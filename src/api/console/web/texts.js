@@ -722,6 +722,7 @@ export const texts = {
     unknown: (/** @type {string} */ word) => `Unknown command "${word}". Type help to list all commands.`,
     takes: (/** @type {string} */ name, /** @type {string} */ takes) => `Usage: ${name} ${takes}`,
     quote: "Missing closing quote.",
+    unconfirmed: (/** @type {string} */ name) => `The command "${name}" needs confirmation, so it cannot run inside $( ). Run it on its own line.`,
     filters: "Supported pipes: grep WORD, grep -v WORD, count, head N, jq PATH.",
     jq: "Only jq paths are supported, for example .kvs[].key",
     user: (/** @type {string} */ name) => `Commands run as the logged-in user. Log in as ${name} to run this command.`,

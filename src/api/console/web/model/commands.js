@@ -106,12 +106,14 @@ async function health({ flags }) {
   )));
 }
 
-async function alarms(/** @type {string} */ action) {
-  const answer = await call("/v3/maintenance/alarm", { action });
-  return told(
-    answer,
-    ...(answer.alarms ?? []).map((/** @type {any} */ one) => `memberID:${one.memberID} alarm:${one.alarm} `)
-  );
+/** Prints the active alarms. A request disarms only the alarm that it names. */
+async function alarms({ disarm = false } = {}) {
+  const answer = await call("/v3/maintenance/alarm", { action: "GET" });
+  const active = answer.alarms ?? [];
+  for (const { memberID, alarm } of disarm ? active : []) {
+    await call("/v3/maintenance/alarm", { action: "DEACTIVATE", memberID, alarm });
+  }
+  return told(answer, ...active.map((/** @type {any} */ one) => `memberID:${one.memberID ?? 0} alarm:${one.alarm} `));
 }
 
 /** @param {Arguments} given */
@@ -258,8 +260,8 @@ export const commands = {
   },
   "endpoint health": { takes: "", about: "check endpoint health", flags: ["cluster"], run: health },
   "endpoint status": { takes: "", about: "show database size, leader and Raft indexes", flags: ["cluster"], run: status },
-  "alarm list": { takes: "", about: "list active alarms", run: () => alarms("GET") },
-  "alarm disarm": { takes: "", about: "disarm all alarms", run: async () => alarms("DEACTIVATE") },
+  "alarm list": { takes: "", about: "list active alarms", run: () => alarms() },
+  "alarm disarm": { takes: "", about: "disarm all alarms", run: () => alarms({ disarm: true }) },
   compact: {
     takes: "REVISION", about: "remove the old revisions before a revision", least: 1, loss: true, flags: ["physical"],
     run: one(

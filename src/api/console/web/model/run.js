@@ -108,7 +108,9 @@ export async function expand(line) {
   let [done, at] = ["", 0];
   for (const match of line.matchAll(INNER)) {
     if (match[1] === undefined) continue;
-    const { rows } = await plan(match[1].trim()).run();
+    const inner = plan(match[1].trim());
+    if (inner.loss) throw new Error(texts.query.unconfirmed(inner.name));
+    const { rows } = await inner.run();
     const from = match.index ?? 0;
     done += line.slice(at, from) + rows.map(rowText).join(" ");
     at = from + match[0].length;

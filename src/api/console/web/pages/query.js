@@ -104,6 +104,8 @@ export default function Query() {
   let found = [];
   let from = 0;
   let warning = "";
+  /** @type {ReturnType<typeof plan>} The command that the warning describes. Its substitutions do not run again. */
+  let warnedOf;
   let control = new AbortController();
   /** @type {HTMLInputElement} */
   let input;
@@ -154,10 +156,10 @@ export default function Query() {
         rows: Object.entries(commands).map(([name, { takes, about }]) => [`${name} ${takes}`, about]),
       };
       else {
-        const planned = plan(asked.includes("$(") ? await expand(asked) : asked);
+        const planned = sure === asked ? warnedOf : plan(asked.includes("$(") ? await expand(asked) : asked);
         if (planned.loss && sure !== asked) {
           const text = await confirmation(planned.name, planned.parsed);
-          if (line.trim() === asked) [sure, warning, found] = [asked, text, []];
+          if (line.trim() === asked) [sure, warning, warnedOf, found] = [asked, text, planned, []];
           return m.redraw();
         }
         if (planned.secret) return askFor({
