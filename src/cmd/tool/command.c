@@ -315,8 +315,9 @@ const struct command tool_commands[] = {
      "issue a new certificate with a new key, or a new password",
      "It works on any member's host, and needs no old files. An old "
      "certificate\n"
-     "works until it expires or is revoked, but an old password stops "
-     "working.\n"
+     "works until it expires or is revoked. An old password works until the\n"
+     "command issues a new one. After a leak, run \"chorad app revoke\" "
+     "first.\n"
      "Exit status: 0 success, 1 failure, 3 the command has printed a warning.",
      application_renew_run},
     {"app revoke", "<name>", 1, 1, F_APP_REVOKE | F_CONNECTION | F_OWN_MEMBER,
