@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -66,6 +67,9 @@ func TestQueryDisarmsAlarms(t *testing.T) {
 	m.call("/v3/maintenance/alarm", object{"action": "ACTIVATE", "alarm": "NOSPACE",
 		"memberID": m.call("/console/v1/session", object{})["member"]})
 	u.typed("alarm list", "alarm:NOSPACE")
+	u.typed("endpoint health", "is unhealthy")
+	u.typed("endpoint health --cluster", "is unhealthy")
+	u.warns("alarm disarm", "changes the cluster")
 	u.typed("alarm disarm", "alarm:NOSPACE")
 	if left := m.call("/v3/maintenance/alarm", object{"action": "GET"})["alarms"]; left != nil {
 		t.Errorf("the alarms %v are still active", left)
@@ -88,6 +92,65 @@ func TestQueryConfirmsSubstitutions(t *testing.T) {
 	if count := m.count("/b/"); count != "2" {
 		t.Errorf("/b/ has %q keys, want 2", count)
 	}
+}
+
+func TestQuerySubstitutesExactBytes(t *testing.T) {
+	m := start(t)
+	u := visit(t, m, "#/query")
+	for i, value := range []string{`{"name": "a b", "n": 1}`, "it's | $(x) \\n\n\tend", "\xff\x00größe"} {
+		m.put("/from", value)
+		to := fmt.Sprint("/to/", i)
+		u.typed("put "+to+` "$(get /from --print-value-only)"`, "OK")
+		m.wantValues(t, map[string]string{to: value})
+	}
+	m.fill("/many/", 2001)
+	u.typed(`put /one "$(get /many/ --prefix --keys-only --limit 1)"`, "OK")
+	u.typed(`put $(get /one --print-value-only)/x $'\u00e9\101'`, "OK")
+	m.wantValues(t, map[string]string{"/one": "/many/000000", "/many/000000/x": "éA"})
+	u.typed(`put /all "$(get /many/ --prefix)"`, "only some of its keys")
+}
+
+// A line is refused, before it writes, if it would do something else than in a shell.
+func TestQueryRefusesWhatItCannotDo(t *testing.T) {
+	m := start(t)
+	m.put("/a", "1")
+	u := visit(t, m, "#/query")
+	u.expected = []string{"/v3/kv/put"}
+	for _, line := range []struct{ typed, answer string }{
+		{"del /a > /dev/null", "operator > is not supported"},
+		{"put /a <<< 2", "operator <<< is not supported"},
+		{"del / /0 --from-key", "conflicting ranges"},
+		{"del / --prefix=no", "use true or false"},
+		{"del / --prefix=0", "0"},
+		{"put /a 2 | sort", "Supported pipes"},
+		{"put /a 2 -w yaml", "invalid value"},
+		{"put /a 2 --ignore-value", "value is provided"},
+		{"get /a --order=up", "invalid value"},
+		{"get /a | grep -c a", "Supported pipes"},
+		{"watch /a | grep a", "neither pipes"},
+		{"put /a $(user passwd root)", "needs confirmation or input"},
+		{"lease keep-alive 1234", "lease not found"},
+	} {
+		u.typed(line.typed, line.answer)
+	}
+	u.warns(`txn <<< $'\n"del" /a\n'`, "deletes up to 1 existing key")
+	m.wantValues(t, map[string]string{"/a": "1"})
+}
+
+func TestQueryChangesTheNamedUsersPassword(t *testing.T) {
+	m := start(t)
+	for _, name := range []string{"root", "team", "team:ci"} {
+		m.call("/v3/auth/user/add", object{"name": name, "password": "old"})
+	}
+	m.call("/v3/auth/user/grant", object{"user": "root", "role": "root"})
+	u := visit(t, m, "#/query")
+	u.typed("user passwd team:ci", "")
+	u.write("Password", "new")
+	u.press(kb.Enter)
+	u.see("Password updated")
+	m.call("/v3/auth/enable", object{})
+	m.call("/v3/auth/authenticate", object{"name": "team", "password": "old"})
+	m.call("/v3/auth/authenticate", object{"name": "team:ci", "password": "new"})
 }
 
 // What the documentation has people type for a cluster in containers runs here, too.

@@ -1,8 +1,8 @@
 // etcdctl's commands, done by the gateway. Each gives rows of cells: one cell a row is
 // text, more are a table.
-import { call, own } from "../core/api.js";
+import { Failure, call, own } from "../core/api.js";
 import { show, toBase64 } from "../core/bytes.js";
-import { FLAGS, RANGE, del, fromHex, get, put, rangeOf, txn, watch } from "./kv.js";
+import { FLAGS, RANGE, del, fromHex, get, put, rangeOf, txn, txnDeletes, watch } from "./kv.js";
 import { checkPerf } from "./perf.js";
 import { isClusterUser } from "./records.js";
 import { id, size } from "./units.js";
@@ -11,13 +11,16 @@ import { texts } from "../texts.js";
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
 /** @typedef {import("./words.js").Arguments} Arguments */
 /**
- * @typedef {string | {key: Bytes}} Cell
- * @typedef {{head?: string[], rows: Cell[][], json?: unknown, values?: string[], file?: {href: string, name: string}}} Output
+ * @typedef {string | {key: Bytes} | {value: Bytes}} Cell
+ * @typedef {{head?: string[], rows: Cell[][], json?: unknown, values?: string[], omission?: string,
+ *   file?: {href: string, name: string}}} Output
  * @typedef {{takes: string, about: string, flags?: string[], least?: number, loss?: boolean | ((given: Arguments) => boolean),
  *   secret?: (given: Arguments) => string | undefined, run?: (given: Arguments) => Promise<Output>,
  *   follow?: (given: Arguments, signal: AbortSignal, onrows: (rows: Cell[][]) => void) => Promise<void>}} Command
  * `secret`: whose password is wanting; `follow` goes on until it is stopped
  */
+
+const PERMISSION_DENIED = 7; // gRPC's status code
 
 /** @param {string[]} lines @returns {Output} */
 const say = (...lines) => ({ rows: lines.map((line) => [line]) });
@@ -37,6 +40,13 @@ async function timeToLive({ values: [text], flags }) {
   return told(
     answer, `lease ${text} granted with TTL(${answer.grantedTTL}s), remaining(${answer.TTL ?? 0}s)${keys}`,
   );
+}
+
+/** @param {Arguments} given */
+async function keepAlive({ values: [text] }) {
+  const answer = await call("/v3/lease/keepalive", { ID: fromHex(text) });
+  if (!(Number(answer.result?.TTL) > 0)) throw new Error(answer.error?.message ?? "etcdserver: requested lease not found");
+  return told(answer, `lease ${text} keepalived with TTL(${answer.result.TTL})`);
 }
 
 async function leases() {
@@ -94,15 +104,19 @@ async function status({ flags }) {
   };
 }
 
-/** @param {Arguments} given */
+/** As in etcdctl, a refused read counts as a commit, and an alarm makes every member unhealthy. @param {Arguments} given */
 async function health({ flags }) {
   const from = performance.now();
-  await call("/v3/kv/range", { key: toBase64("health") });
+  await call("/v3/kv/range", { key: toBase64("health") }).catch((error) => {
+    if (error.code !== PERMISSION_DENIED) throw error;
+  });
   const took = `${(performance.now() - from).toFixed(1)}ms`;
+  const { errors = [] } = await call("/v3/maintenance/status");
+  const verdict = errors.length ? `is unhealthy: ${errors.join(", ")}` : "is healthy";
   const cluster = flags.cluster && await own("cluster");
-  if (!cluster) return say(`${location.host} is healthy: successfully committed proposal: took = ${took}`);
+  if (!cluster) return say(`${location.host} ${verdict}${errors.length ? "" : `: successfully committed proposal: took = ${took}`}`);
   return say(...cluster.members.map((/** @type {any} */ one) => (
-    one.reachable ? `${one.client_urls?.[0]} is healthy` : `${one.client_urls?.[0] ?? one.name} is unhealthy: no response`
+    `${one.client_urls?.[0] ?? one.name} ${one.reachable ? verdict : "is unhealthy: no response"}`
   )));
 }
 
@@ -124,10 +138,11 @@ async function defrag({ flags }) {
   for (const one of cluster ? cluster.members : [{ self: true }]) {
     const name = one.client_urls?.[0] ?? location.host;
     try {
-      const done = one.self ? await call("/v3/maintenance/defragment") : await own("member/defrag", { id: one.id });
-      rows.push([done ? `Finished defragmenting ${name}` : `Not defragmented: ${name}. ${texts.query.there}`]);
+      await (one.self ? call("/v3/maintenance/defragment") : call("/console/v1/member/defrag", { id: one.id }));
+      rows.push([`Finished defragmenting ${name}`]);
     } catch (error) {
-      rows.push([`Failed to defragment ${name}: ${texts.explain(error)}`]);
+      rows.push([error instanceof Failure && error.missing
+        ? `Not defragmented: ${name}. ${texts.query.there}` : `Failed to defragment ${name}: ${texts.explain(error)}`]);
     }
   }
   return { rows };
@@ -181,13 +196,13 @@ async function grant(given) {
 }
 
 /** @param {Arguments} given */
-async function addUser({ values: [text], flags }) {
+async function addUser({ values: [text], flags, password }) {
   const [name, ...rest] = text.split(":");
   const none = flags["no-password"];
   return told(
     await call(
       "/v3/auth/user/add",
-      { name, password: rest.join(":"), options: none ? { no_password: true } : undefined },
+      { name, password: password ?? rest.join(":"), options: none ? { no_password: true } : undefined },
     ),
     `User ${name} created`,
   );
@@ -212,7 +227,7 @@ export const commands = {
   del: { takes: "KEY [END]", about: "delete keys", least: 1, loss: true, run: del, flags: FLAGS.del },
   txn: {
     takes: "<<< $'COMPARES\\n\\nTHEN\\n\\nELSE'", about: "run a transaction", least: 1,
-    loss: ({ values }) => /^\s*del\s/m.test(values.join("")), run: txn,
+    loss: txnDeletes, run: txn,
   },
   watch: {
     takes: "KEY [END]", about: "watch keys for changes", least: 1, flags: [...RANGE, "rev=", "prev-kv"],
@@ -232,11 +247,7 @@ export const commands = {
     takes: "ID", about: "show the remaining TTL of a lease", least: 1, flags: ["keys"], run: timeToLive,
   },
   "lease keep-alive": {
-    takes: "ID", about: "renew a lease once", least: 1, flags: ["once"],
-    run: one(
-      "lease/keepalive", ([text]) => ({ ID: fromHex(text) }),
-      (a, [text]) => [`lease ${text} keepalived with TTL(${a.result?.TTL ?? 0})`],
-    ),
+    takes: "ID", about: "renew a lease once", least: 1, flags: ["once"], run: keepAlive,
   },
   "lease list": { takes: "", about: "list leases", run: leases },
   "member list": { takes: "", about: "list members", run: members },
@@ -261,7 +272,7 @@ export const commands = {
   "endpoint health": { takes: "", about: "check endpoint health", flags: ["cluster"], run: health },
   "endpoint status": { takes: "", about: "show database size, leader and Raft indexes", flags: ["cluster"], run: status },
   "alarm list": { takes: "", about: "list active alarms", run: () => alarms() },
-  "alarm disarm": { takes: "", about: "disarm all alarms", run: () => alarms({ disarm: true }) },
+  "alarm disarm": { takes: "", about: "disarm all alarms", loss: true, run: () => alarms({ disarm: true }) },
   compact: {
     takes: "REVISION", about: "remove the old revisions before a revision", least: 1, loss: true, flags: ["physical"],
     run: one(
@@ -315,10 +326,7 @@ export const commands = {
   },
   "user passwd": {
     takes: "NAME", about: "change a user's password", least: 1, secret: ({ values: [name] }) => name,
-    run: one(
-      "auth/user/changepw", ([text]) => ({ name: text.split(":")[0], password: text.slice(text.indexOf(":") + 1) }),
-      () => ["Password updated"],
-    ),
+    run: one("auth/user/changepw", ([name], { password }) => ({ name, password }), () => ["Password updated"]),
   },
   "user delete": {
     takes: "NAME", about: "delete a user", least: 1, loss: true,

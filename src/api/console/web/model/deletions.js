@@ -1,7 +1,6 @@
 // Writes the confirmation of a destructive Query command, with the number of keys that it would delete.
 import { call, link } from "../core/api.js";
-import { toText } from "../core/bytes.js";
-import { rangeOf, txnRequest } from "./kv.js";
+import { rangeOf, txnOf } from "./kv.js";
 import { hostOf, isClusterUser, recordOf } from "./records.js";
 import { texts } from "../texts.js";
 
@@ -44,7 +43,7 @@ export async function confirmation(name, parsed) {
   try {
     if (name === "del") return texts.query.deletes(await countKeys(rangeOf(parsed)));
     if (name === "txn") {
-      const { success, failure } = txnRequest(toText(parsed.values.join("").replace(/^<<</, "")) ?? "");
+      const { success, failure } = txnOf(parsed);
       return texts.query.mayDelete(Math.max(await countBranch(success), await countBranch(failure)));
     }
   } catch { /* running the command reports any error that matters */ }

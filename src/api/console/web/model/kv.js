@@ -4,7 +4,7 @@ import { fromText, prefixEnd, show, toBase64, toText } from "../core/bytes.js";
 import { eachLine } from "../core/live.js";
 import { TARGETS } from "./tools.js";
 import { digits } from "./units.js";
-import { parse, unescape } from "./words.js";
+import { choice, parse, unescape } from "./words.js";
 
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
 /** @typedef {import("./words.js").Arguments} Arguments */
@@ -39,6 +39,9 @@ export const fromHex = (text) => {
  * @param {Arguments} given
  */
 export function rangeOf({ values: [key = "", end], flags }) {
+  if ([end !== undefined, flags.prefix, flags["from-key"]].filter(Boolean).length > 1) {
+    throw new Error("conflicting ranges: give only one of an end key, --prefix and --from-key");
+  }
   if (flags.prefix) return { key: toBase64(key || "\0"), range_end: toBase64(key ? prefixEnd(key) : "\0") };
   if (flags["from-key"]) return { key: toBase64(key || "\0"), range_end: toBase64("\0") };
   return { key: toBase64(key), range_end: end === undefined ? undefined : toBase64(end) };
@@ -49,9 +52,9 @@ export const getRequest = (given) => {
   const { flags } = given;
   return {
     ...rangeOf(given), limit: flags.limit, revision: flags.rev, keys_only: flags["keys-only"],
-    count_only: flags["count-only"], serializable: flags.consistency === "s" || undefined,
-    sort_order: flags.order && { ASCEND: "ASCEND", DESCEND: "DESCEND" }[String(flags.order).toUpperCase()],
-    sort_target: flags["sort-by"] && TARGETS[String(flags["sort-by"]).toUpperCase()],
+    count_only: flags["count-only"], serializable: choice(flags, "consistency", { l: undefined, s: true }),
+    sort_order: choice(flags, "order", { ASCEND: "ASCEND", DESCEND: "DESCEND" }),
+    sort_target: choice(flags, "sort-by", TARGETS),
     min_mod_revision: flags["min-mod-rev"], max_mod_revision: flags["max-mod-rev"],
     min_create_revision: flags["min-create-rev"], max_create_revision: flags["max-create-rev"],
   };
@@ -59,7 +62,7 @@ export const getRequest = (given) => {
 
 /** @param {Arguments} given */
 const putRequest = ({ values: [key, value], flags }) => ({
-  key: toBase64(key), value: flags["ignore-value"] ? undefined : toBase64(value ?? ""),
+  key: toBase64(key), value: value === undefined ? undefined : toBase64(value),
   lease: typeof flags.lease === "string" ? fromHex(flags.lease) : undefined,
   prev_kv: flags["prev-kv"], ignore_value: flags["ignore-value"], ignore_lease: flags["ignore-lease"],
 });
@@ -77,13 +80,13 @@ function gotRows(answer, flags = {}) {
   const rows = [];
   for (const kv of kvs) {
     if (!flags["print-value-only"]) rows.push([{ key: kv.key }]);
-    if (!flags["keys-only"]) rows.push([line(kv.value)]);
+    if (!flags["keys-only"]) rows.push([{ value: kv.value }]);
   }
-  if (answer.more) rows.push([`… the first ${kvs.length} of ${answer.count}`]);
   return rows;
 }
+const omission = (/** @type {any} */ answer) => (answer.more ? `… the first ${answer.kvs?.length ?? 0} of ${answer.count}` : undefined);
 /** @param {any[]} kvs @returns {Cell[][]} */
-const before = (kvs) => kvs.map(keyValue).flatMap((kv) => [[line(kv.key)], [line(kv.value)]]);
+const before = (kvs) => kvs.map(keyValue).flatMap((kv) => [[{ value: kv.key }], [{ value: kv.value }]]);
 const putRows = (/** @type {any} */ answer) => [["OK"], ...before(answer.prev_kv ? [answer.prev_kv] : [])];
 const delRows = (/** @type {any} */ answer) => [[answer.deleted ?? "0"], ...before(answer.prev_kvs ?? [])];
 
@@ -92,7 +95,7 @@ export async function get(given) {
   const request = getRequest(given);
   const json = await call("/v3/kv/range", { ...request, limit: request.limit ?? String(MOST) });
   const values = given.flags["print-value-only"] && (json.kvs ?? []).map((/** @type {any} */ kv) => line(keyValue(kv).value));
-  return { rows: gotRows(json, given.flags), json, values };
+  return { rows: gotRows(json, given.flags), json, values, omission: omission(json) };
 }
 
 /** @param {Arguments} given @returns {Promise<Output>} */
@@ -126,7 +129,7 @@ export async function watch(given, signal, onrows) {
     );
     onrows((result.events ?? []).flatMap((/** @type {any} */ event) => {
       const kv = keyValue(event.kv);
-      return [[event.type ?? "PUT"], [{ key: kv.key }], [line(kv.value)]];
+      return [[event.type ?? "PUT"], ...before(event.prev_kv ? [event.prev_kv] : []), [{ key: kv.key }], [{ value: kv.value }]];
     }));
   });
 }
@@ -191,9 +194,18 @@ export function txnRequest(text) {
   return { compare: compare.map(compareOf), success: success.map(operationOf), failure: failure.map(operationOf) };
 }
 
-/** @param {Arguments} given `txn <<< TEXT`, as bash has it @returns {Promise<Output>} */
-export async function txn({ values }) {
-  const request = txnRequest(toText(values.join("").replace(/^<<</, "")) ?? "");
+/** @param {Arguments} given `txn <<< TEXT`, as bash has it */
+export const txnOf = ({ values }) => txnRequest(toText(values.join("").replace(/^<<</, "")) ?? "");
+
+/** @param {Arguments} given */
+export function txnDeletes(given) {
+  const { success, failure } = txnOf(given);
+  return [...success, ...failure].some((operation) => operation.request_delete_range);
+}
+
+/** @param {Arguments} given @returns {Promise<Output>} */
+export async function txn(given) {
+  const request = txnOf(given);
   for (const { request_range: range } of [...request.success, ...request.failure]) {
     if (range) range.limit ??= String(MOST);
   }
@@ -202,6 +214,8 @@ export async function txn({ values }) {
   const rows = [[json.succeeded ? "SUCCESS" : "FAILURE"]];
   for (const { response_range: range, response_put: put, response_delete_range: del } of json.responses ?? []) {
     rows.push([""], ...(range ? gotRows(range) : put ? putRows(put) : delRows(del)));
+    const omitted = range && omission(range);
+    if (omitted) rows.push([omitted]);
   }
   return { rows, json };
 }

@@ -1,11 +1,12 @@
 // Runs a line: a command, and what its output goes through.
-import { show, toText } from "../core/bytes.js";
+import { fromText, toText } from "../core/bytes.js";
 import { session } from "../core/session.js";
 import { asJson, commands } from "./commands.js";
 import { commandOf } from "./complete.js";
 import { jq } from "./jq.js";
+import { line as textOf } from "./kv.js";
 import { digits } from "./units.js";
-import { parse, words } from "./words.js";
+import { choice, parse, words } from "./words.js";
 import { texts } from "../texts.js";
 
 /** @typedef {import("./commands.js").Cell} Cell */
@@ -13,10 +14,16 @@ import { texts } from "../texts.js";
 
 /** How many values of a command are names, which are texts; keys and values are bytes. */
 const NAMES = { user: 2, role: 1, member: 1, snapshot: 1 };
-const GLOBAL = ["write-out=", "w=", "endpoints=", "command-timeout=", "dial-timeout=", "hex", "user=", "password="];
+const GLOBAL = ["write-out=", "w=", "endpoints=", "command-timeout=", "dial-timeout=", "user=", "password="];
+const FORMS = { simple: "simple", table: "simple", json: "json", fields: "fields" };
 
 /** @param {Cell} cell */
-export const cellText = (cell) => (typeof cell === "string" ? cell : toText(cell.key) ?? show(cell.key));
+function cellBytes(cell) {
+  if (typeof cell === "string") return fromText(cell);
+  return "key" in cell ? cell.key : cell.value;
+}
+/** @param {Cell} cell */
+export const cellText = (cell) => (typeof cell === "string" ? cell : textOf(cellBytes(cell)));
 /** @param {Cell[]} row */
 const rowText = (row) => row.map(cellText).join("  ");
 
@@ -44,7 +51,7 @@ function filtered(output, [name, ...values]) {
   if (name === "count" || (name === "wc" && values[0] === "-l")) return { rows: [[String(rows.length)]] };
   if (name === "head") return { head, rows: rows.slice(0, Number(values.at(-1)?.replace("-", "") ?? 10)) };
   if (name === "jq") return selected(output, toText(values.filter((value) => !value.startsWith("-")).at(-1) ?? ".") ?? "");
-  if (name !== "grep") throw new Error(texts.query.filters);
+  if (name !== "grep" || values.length !== (not ? 2 : 1)) throw new Error(texts.query.filters);
   const wanted = toText(values.at(-1) ?? "") ?? "";
   return { head, rows: rows.filter((row) => rowText(row).includes(wanted) !== not) };
 }
@@ -63,11 +70,11 @@ function formed(output, form) {
 const BEFORE = /^(sudo|docker|docker-compose|kubectl|etcdctl|\w+=.*)$/;
 
 /**
- * What a line asks for. Throws where it can't be understood.
- * @param {string} line
+ * Plans a line whose substitutions have run. Throws for anything that it would not do as a shell and etcdctl do.
+ * @param {string} line @param {import("./words.js").Substitute} [substitute]
  */
-export function plan(line) {
-  const read = words(line);
+function planExpanded(line, substitute) {
+  const read = words(line, substitute);
   if (!read) throw new Error(texts.query.quote);
   const [given, ...filters] = read.pipe;
   if (BEFORE.test(given[0])) given.splice(0, given.indexOf("etcdctl") + 1); // also as typed for a container
@@ -76,6 +83,8 @@ export function plan(line) {
   while (given[0]?.startsWith("--")) leading.push(...given.splice(0, given[0].includes("=") ? 1 : 2));
   const command = commandOf(given);
   if (!command) throw new Error(texts.query.unknown(given.slice(0, 2).join(" ")));
+  const operator = read.operators.find((one) => one !== "<<<" || command.name !== "txn");
+  if (operator) throw new Error(texts.query.operator(operator));
   const { flags = [], least = 0, takes, loss, run, follow, secret } = commands[command.name];
   const parsed = parse([...leading, ...given.slice(command.length)], [...flags, ...GLOBAL]);
   // The console shows revisions with thousands separators.
@@ -89,31 +98,42 @@ export function plan(line) {
   if (parsed.values.length < wanted) throw new Error(texts.query.takes(command.name, takes));
   const [user] = String(parsed.flags.user ?? "").split(":");
   if (user && session.auth && user !== session.user) throw new Error(texts.query.user(user));
+  const form = choice(parsed.flags, "write-out", FORMS) ?? choice(parsed.flags, "w", FORMS) ?? "simple";
+  if (follow && (form !== "simple" || filters.length > 0)) throw new Error(texts.query.endless(command.name));
+  filters.reduce(filtered, { rows: [] }); // An invalid filter must fail before the command runs.
   return {
     name: command.name, loss: typeof loss === "function" ? loss(parsed) : loss ?? false, secret: secret?.(parsed), parsed, follow,
     run: async () => {
       const output = await run?.(parsed) ?? { rows: [] };
-      return filters.reduce(filtered, formed(output, parsed.flags["write-out"] ?? parsed.flags.w));
+      return { ...filters.reduce(filtered, formed(output, form)), omission: output.omission };
     },
   };
 }
 
-const INNER = /\$'(?:[^'\\]|\\.)*'|'[^']*'|\$\(((?:[^()'"]|'[^']*'|"[^"]*")*)\)/gs;
+/** @typedef {ReturnType<typeof planExpanded>} Plan */
+
+/** Runs a command in $( ), and returns the bytes that etcdctl would print. @param {string} line */
+async function outputOf(line) {
+  const inner = await plan(line.trim());
+  if (inner.loss || inner.secret || inner.follow) throw new Error(texts.query.interactive(inner.name));
+  const { rows, omission } = await inner.run();
+  if (omission && inner.parsed.flags.limit === undefined) throw new Error(texts.query.incomplete);
+  return rows.map((row) => row.map(cellBytes).join(", ")).join("\n").replace(/\n+$/, "");
+}
 
 /**
- * The line with what the lines within $( ) have answered.
- * @param {string} line
+ * Runs the commands in a line's $( ), and plans the line itself.
+ * @param {string} line @returns {Promise<Plan>}
  */
-export async function expand(line) {
-  let [done, at] = ["", 0];
-  for (const match of line.matchAll(INNER)) {
-    if (match[1] === undefined) continue;
-    const inner = plan(match[1].trim());
-    if (inner.loss) throw new Error(texts.query.unconfirmed(inner.name));
-    const { rows } = await inner.run();
-    const from = match.index ?? 0;
-    done += line.slice(at, from) + rows.map(rowText).join(" ");
-    at = from + match[0].length;
-  }
-  return done + line.slice(at);
+export async function plan(line) {
+  /** @type {string[]} */
+  const inner = [];
+  words(line, (command) => {
+    inner.push(command);
+    return "";
+  });
+  /** @type {string[]} */
+  const outputs = [];
+  for (const command of inner) outputs.push(await outputOf(command));
+  return planExpanded(line, () => outputs.shift() ?? "");
 }

@@ -3,28 +3,49 @@ import { fromText } from "../core/bytes.js";
 
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
 
-const ESCAPES = { n: "\n", t: "\t", r: "\r", 0: "\0", "\\": "\\", "'": "'", '"': '"' };
-const PART = /'([^']*)'|\$'((?:[^'\\]|\\.)*)'|"((?:[^"\\]|\\.)*)"|\\(.)|(\s+)|(\|)|([^\s'"\\|$]+|\$)/suy;
+const ESCAPES = { a: "\x07", b: "\b", f: "\f", n: "\n", t: "\t", r: "\r", v: "\v", "\\": "\\", "'": "'", '"': '"' };
+const ESCAPE = /(\\x[0-9a-fA-F]{1,2}|\\[0-7]{1,3}|\\u[0-9a-fA-F]{4}|\\.)/su;
+const INNER = String.raw`\$\((?:[^()'"]|'[^']*'|"[^"]*")*\)`;
+const PART = new RegExp(
+  String.raw`'([^']*)'|\$'((?:[^'\\]|\\.)*)'|"((?:${INNER}|(?!\$\()[^"\\]|\\.)*)"|(${INNER})|\\(.)|(\s+)|(\|)|([^\s'"\\|$]+|\$)`,
+  "suy",
+);
+const IN_DOUBLE_QUOTES = new RegExp(String.raw`(${INNER}|\\["\\$\x60])`, "su");
+const OPERATOR = /<<<|[<>;&`()]/g;
 
 /**
  * $'' of bash, and "" of Go.
  * @param {string} text
  * @returns {Bytes}
  */
-export const unescape = (text) => text.split(/(\\x[0-9a-fA-F]{1,2}|\\.)/s).map((part, i) => {
+export const unescape = (text) => text.split(ESCAPE).map((part, i) => {
   if (i % 2 === 0) return fromText(part);
-  if (part[1] === "x") return String.fromCharCode(parseInt(part.slice(2), 16));
+  if (/^\\x./.test(part)) return String.fromCharCode(parseInt(part.slice(2), 16));
+  if (/^\\u./.test(part)) return fromText(String.fromCharCode(parseInt(part.slice(2), 16)));
+  if (/^\\[0-7]/.test(part)) return String.fromCharCode(parseInt(part.slice(1), 8) & 0xff);
   return ESCAPES[part[1]] ?? fromText(part);
 }).join("");
 
+/** @typedef {(command: string) => Bytes} Substitute Returns the output of a command in $( ). */
+
+/** @param {string} text @param {Substitute} substitute @returns {Bytes} */
+const doubleQuoted = (text, substitute) => text.split(IN_DOUBLE_QUOTES).map((part, i) => {
+  if (i % 2 === 0) return fromText(part);
+  return part[0] === "$" ? substitute(part.slice(2, -1)) : part[1];
+}).join("");
+
 /**
- * The words of each command of a pipe, and where the last one begins; null where a
- * quote isn't closed.
- * @param {string} line @returns {{pipe: Bytes[][], last: number} | null}
+ * Splits a line into the words of each command of a pipe. Also returns where the last word begins, and the
+ * shell's other operators that are not quoted. Returns null if a quote is not closed.
+ * As in a shell, the output of a substitution is data: it is at most split at blanks, and never parsed.
+ * @param {string} line @param {Substitute} [substitute]
+ * @returns {{pipe: Bytes[][], last: number, operators: string[]} | null}
  */
-export function words(line) {
+export function words(line, substitute = () => "") {
   /** @type {Bytes[][]} */
   const pipe = [[]];
+  /** @type {string[]} */
+  const operators = [];
   /** @type {Bytes | undefined} */
   let word;
   let last = 0;
@@ -37,7 +58,7 @@ export function words(line) {
     const at = PART.lastIndex;
     const match = PART.exec(line);
     if (!match) return null;
-    const [, single, dollar, double, escaped, blank, bar, plain] = match;
+    const [, single, dollar, double, inner, escaped, blank, bar, plain] = match;
     if (blank !== undefined || bar !== undefined) {
       end();
       if (bar) pipe.push([]);
@@ -45,14 +66,20 @@ export function words(line) {
       continue;
     }
     if (word === undefined) last = at;
-    word = (word ?? "") + (dollar !== undefined ? unescape(dollar)
-      : fromText(single ?? double?.replace(/\\(["\\$`])/g, "$1") ?? escaped ?? plain));
+    operators.push(...plain?.match(OPERATOR) ?? []);
+    if (inner !== undefined) {
+      for (const [i, field] of substitute(inner.slice(2, -1)).split(/[ \t\n]+/).entries()) {
+        if (i > 0) end();
+        if (field) word = (word ?? "") + field;
+      }
+    } else if (double !== undefined) word = (word ?? "") + doubleQuoted(double, substitute);
+    else word = (word ?? "") + (dollar !== undefined ? unescape(dollar) : fromText(single ?? escaped ?? plain));
   }
   end();
-  return { pipe, last };
+  return { pipe, last, operators };
 }
 
-/** @typedef {{values: Bytes[], flags: Record<string, Bytes | true>}} Arguments */
+/** @typedef {{values: Bytes[], flags: Record<string, Bytes | true>, password?: string}} Arguments */
 
 /**
  * Values and flags of a command; throws for a flag that it doesn't have.
@@ -74,7 +101,22 @@ export function parse(given, known) {
       if (next === undefined) throw new Error(`flag needs an argument: --${name}`);
       found.flags[name] = next;
     } else if (!known.includes(name)) throw new Error(`unknown flag: --${name}`);
-    else if (value !== "false") found.flags[name] = true;
+    else if (/^(1|t|true)$/i.test(value ?? "true")) found.flags[name] = true;
+    else if (/^(0|f|false)$/i.test(value)) delete found.flags[name];
+    else throw new Error(`invalid value for --${name}: use true or false`);
   }
   return found;
+}
+
+/**
+ * Returns what the value of a flag stands for, or undefined without the flag. Throws for an unknown value.
+ * @template T
+ * @param {Arguments["flags"]} flags @param {string} name @param {Record<string, T>} choices
+ * @returns {T | undefined}
+ */
+export function choice(flags, name, choices) {
+  if (flags[name] === undefined) return undefined;
+  const found = Object.keys(choices).find((one) => one.toLowerCase() === String(flags[name]).toLowerCase());
+  if (found === undefined) throw new Error(`invalid value for --${name}: use one of ${Object.keys(choices).join(", ")}`);
+  return choices[found];
 }

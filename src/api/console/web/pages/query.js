@@ -7,13 +7,14 @@ import { onLeave } from "../core/shortcuts.js";
 import { complete, common } from "../model/complete.js";
 import { commands } from "../model/commands.js";
 import { confirmation } from "../model/deletions.js";
-import { cellText, expand, plan } from "../model/run.js";
+import { cellText, plan } from "../model/run.js";
 import { copy } from "../parts/command.js";
 import { askFor } from "../parts/form.js";
 import { icon } from "../parts/icon.js";
 import { buildRange, buildTxn } from "./build.js";
 import { texts } from "../texts.js";
 
+/** @typedef {import("../model/run.js").Plan} Plan */
 /** @typedef {{line: string, output?: import("../model/commands.js").Output, fault?: string, took?: number, stop?: () => void}} Entry */
 
 const MOST = 5000; // rows a watch may fill
@@ -33,7 +34,7 @@ function remember(line) {
   localStorage.setItem(TYPED, JSON.stringify(typed));
 }
 
-/** @param {Entry} entry @param {ReturnType<typeof plan>} planned */
+/** @param {Entry} entry @param {Plan} planned */
 async function run(entry, planned) {
   const from = performance.now();
   try {
@@ -57,7 +58,7 @@ async function run(entry, planned) {
   m.redraw();
 }
 
-const cell = (/** @type {import("../model/commands.js").Cell} */ one) => (typeof one === "string" ? one : m(
+const cell = (/** @type {import("../model/commands.js").Cell} */ one) => (typeof one === "string" || "value" in one ? cellText(one) : m(
   "a", { href: href("keys", { in: one.key.slice(0, one.key.lastIndexOf("/") + 1), key: one.key }) },
   cellText(one),
 ));
@@ -70,7 +71,7 @@ const Answer = {
       m(
         "tbody", output.rows.map((/** @type {any[]} */ row) => m("tr", row.map((one) => m("td", cell(one))))),
       )]))
-    : m("pre", output.rows.map((/** @type {any[]} */ row) => [row.map(cell), "\n"]))),
+    : m("pre", output.rows.map((/** @type {any[]} */ row) => [row.map(cell), "\n"]), output.omission)),
 };
 
 const Entry = {
@@ -104,7 +105,7 @@ export default function Query() {
   let found = [];
   let from = 0;
   let warning = "";
-  /** @type {ReturnType<typeof plan>} The command that the warning describes. Its substitutions do not run again. */
+  /** @type {Plan} The command that the warning describes. Its substitutions do not run again. */
   let warnedOf;
   let control = new AbortController();
   /** @type {HTMLInputElement} */
@@ -146,7 +147,7 @@ export default function Query() {
     }
     /** @type {Entry} */
     const entry = { line: asked };
-    const begin = (/** @type {ReturnType<typeof plan>} */ planned) => {
+    const begin = (/** @type {Plan} */ planned) => {
       run(entry, planned);
       add(entry);
     };
@@ -156,7 +157,7 @@ export default function Query() {
         rows: Object.entries(commands).map(([name, { takes, about }]) => [`${name} ${takes}`, about]),
       };
       else {
-        const planned = sure === asked ? warnedOf : plan(asked.includes("$(") ? await expand(asked) : asked);
+        const planned = sure === asked ? warnedOf : await plan(asked);
         if (planned.loss && sure !== asked) {
           const text = await confirmation(planned.name, planned.parsed);
           if (line.trim() === asked) [sure, warning, warnedOf, found] = [asked, text, planned, []];
@@ -167,7 +168,7 @@ export default function Query() {
           fields: [{ name: "password", label: texts.login.password, type: "password" }],
           ready: ({ password }) => password !== "", // the Enter that ran the line may still come
           run: async ({ password }) => {
-            planned.parsed.values[0] += ":" + password;
+            planned.parsed.password = password;
             begin(planned);
           },
         });
