@@ -60,6 +60,9 @@ struct host_restore {
  * the caller has credentials, AWS_*. `o` borrows from `settings`. */
 void restore_take_s3_settings(const struct env_list *settings,
                               struct backup_options *o);
+/* Sets r->wal_dir, unless `dir` is NULL, empty or the default place. */
+int restore_take_wal_dir(struct host_restore *r, const char *dir,
+                         struct errmsg *msg);
 /* Takes the address, the WAL directory, the quota and the backup location from the host's
  * variables, which must outlive `r`. */
 int restore_take_settings(struct host_restore *r,

@@ -189,9 +189,13 @@ static void link_old_wal(const char *old_data, const char *old_wal)
 {
     struct data_path member = data_path(old_data, DATA_MEMBER);
     struct data_path link = data_path(old_data, DATA_WAL);
+    struct stat status;
 
     if (!file_exists(member.text) || !file_exists(old_wal))
         return;
+    /* An operator's link would now lead to the new cluster's WAL. */
+    if (lstat(link.text, &status) == 0 && S_ISLNK(status.st_mode))
+        (void)unlink(link.text);
     if (symlink(old_wal, link.text) != 0 ||
         file_sync_dir(member.text, NULL) < 0)
         (void)fprintf(stderr,

@@ -38,13 +38,11 @@ int restore_check_init(const struct site *site, const struct new_host *new,
 int restore_founder(const struct site *site, struct new_host *new,
                     const struct options *options, struct errmsg *msg)
 {
-    const char *wal_dir = env_list_get(&new->settings, "wal-dir");
     struct host_restore r = {
         .site = site,
         .new = new,
         .options = *options,
-        .quota = env_list_get(&new->settings, "quota-backend-bytes"),
-        .wal_dir = wal_dir != NULL &&wal_dir[0] != '\0' ? wal_dir : NULL};
+        .quota = env_list_get(&new->settings, "quota-backend-bytes")};
     uint64_t began_ns = clock_mono_ns();
     struct env_list settings = {0};
     int err;
@@ -53,7 +51,10 @@ int restore_founder(const struct site *site, struct new_host *new,
         return 0;
     (void)env_file_read(site->settings, &settings, NULL);
     restore_take_s3_settings(&settings, &r.options.backup);
-    err = restore_build(&r, options->cluster.from, msg);
+    err =
+        restore_take_wal_dir(&r, env_list_get(&new->settings, "wal-dir"), msg);
+    if (err == 0)
+        err = restore_build(&r, options->cluster.from, msg);
     env_list_close(&settings);
     /* --timeout does not count the time that the source takes to read. */
     new->deadline_ns += clock_mono_ns() - began_ns;

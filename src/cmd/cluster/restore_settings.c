@@ -4,6 +4,7 @@
 #include "chorad/base/url.h"
 #include "chorad/data_dir.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 
 static const char *nonempty_setting(const struct env_list *settings,
@@ -67,16 +68,35 @@ static int take_peer_address(struct host_restore *r, const char *text,
     return err;
 }
 
+int restore_take_wal_dir(struct host_restore *r, const char *dir,
+                         struct errmsg *msg)
+{
+    struct data_path member = data_path(r->site->data_dir, DATA_MEMBER "/");
+    size_t len = strlen(member.text);
+
+    if (dir == NULL || dir[0] == '\0')
+        return 0;
+    if (strncmp(dir, member.text, len) != 0)
+        r->wal_dir = dir;
+    else if (fnmatch("wal*(/)", dir + len, FNM_EXTMATCH) != 0)
+        return err_set(
+            msg, ERR_INVALID,
+            "the WAL directory %s is inside %s, which a restore replaces; "
+            "remove the setting wal-dir, or name a directory elsewhere",
+            dir, member.text);
+    return 0;
+}
+
 int restore_take_settings(struct host_restore *r,
                           const struct env_list *settings, struct errmsg *msg)
 {
     const char *peer_url =
         nonempty_setting(settings, "ETCD_INITIAL_ADVERTISE_PEER_URLS");
+    int err =
+        restore_take_wal_dir(r, env_list_get(settings, "ETCD_WAL_DIR"), msg);
 
-    r->wal_dir = nonempty_setting(settings, "ETCD_WAL_DIR");
-    if (r->wal_dir != NULL &&
-        strcmp(r->wal_dir, data_path(r->site->data_dir, DATA_WAL).text) == 0)
-        r->wal_dir = NULL;
+    if (err < 0)
+        return err;
     r->quota = nonempty_setting(settings, "ETCD_QUOTA_BACKEND_BYTES");
     r->options.backup.url = nonempty_setting(settings, "ETCD_BACKUP_URL");
     restore_take_s3_settings(settings, &r->options.backup);

@@ -157,7 +157,7 @@ static void print_missing(const struct salvage *s)
         (void)puts(
             "May be missing: later writes that were only in the WAL, "
             "which was not found. If the member has a separate --wal-dir, link "
-            "it (`ln -s /WAL_DIR DATA_DIR/member/wal`) and restore DATA_DIR "
+            "it (`ln -sfn /WAL_DIR DATA_DIR/member/wal`) and restore DATA_DIR "
             "again.");
     else
         (void)puts("The WAL has no later entries. If this is a copy, writes "

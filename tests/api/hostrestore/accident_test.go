@@ -77,10 +77,33 @@ func TestReturnToOldDataWithWALDirectory(t *testing.T) {
 	harness.Must(t, os.RemoveAll(store))
 	harness.Must(t, os.Rename(older, store))
 
+	// A link that the operator has made would now lead to the new cluster's WAL.
+	harness.Must(t, os.Symlink(filepath.Join(h.Dir, "wal"), filepath.Join(h.Dir, "data/member/wal")))
 	harness.RequireText(t, h.Run("restore", "--from", snapshot), "To return to it")
 	old, err := filepath.Glob(filepath.Join(h.Dir, "data/before-restore-*"))
 	harness.Must(t, err)
 	h.Run("restore", "--from", old[0], "--skip-hash-check")
 	h.FinishSetup()
 	harness.RequireManaged(t, "only-in-wal", h)
+}
+
+func TestRestoreWithWALInsideTheData(t *testing.T) {
+	t.Parallel()
+	h := harness.NewManagedHost(t, "m1")
+	h.Run("init", "--name", "m1", "--wal-dir", filepath.Join(h.Dir, "data/member/wal")+"/")
+	h.FinishSetup()
+	put(h, "kept")
+	snapshot := saveSnapshot(h)
+	harness.ShutdownManaged(h)
+
+	settings := filepath.Join(h.Dir, "chorad.env")
+	text, err := os.ReadFile(settings)
+	harness.Must(t, err)
+	harness.WriteFile(t, settings, strings.Replace(string(text), "member/wal/", "member/other", 1), 0o600)
+	h.Fails("which a restore replaces", "restore", "--from", snapshot)
+	requireOldCopies(h, oldStores, 0)
+
+	harness.WriteFile(t, settings, string(text), 0o600)
+	restore(h, "--from", snapshot)
+	harness.RequireManaged(t, "kept", h)
 }
