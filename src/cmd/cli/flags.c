@@ -129,7 +129,8 @@ const struct flag_info tool_flags[] = {
     {F_SET, "timeout", 0, FLAG_IS_TEXT, AT(cluster.restart_timeout), "DURATION",
      "2m", "How long the member may take to restart and become healthy."},
     {F_SET, "force", 0, FLAG_IS_BOOL, AT(cluster.force), NULL, NULL,
-     "Restart the member even if the other voters have no quorum."},
+     "Skip the checks of the quorum, the quota and other edits, and do not\n"
+     "wait for other hosts."},
     {F_ROTATE, "force", 0, FLAG_IS_BOOL, AT(cluster.force), NULL, NULL,
      "Take the step even if it locks out a member or an application."},
     {F_FROM, "from", 0, FLAG_IS_TEXT, AT(cluster.from), "SOURCE", NULL,
@@ -168,7 +169,8 @@ const struct flag_info tool_flags[] = {
      "With --until-revision: restore the keys that the mistake deleted, and\n"
      "keep its puts."},
     {F_UNDO, "overwrite", 0, FLAG_IS_BOOL, AT(overwrite), NULL, NULL,
-     "Revert all puts and deletes up to the current revision."},
+     "Revert all puts and deletes up to the current revision. This deletes\n"
+     "the keys that were created since."},
     {F_UNDO, "yes", 0, FLAG_IS_BOOL, AT(yes), NULL, NULL,
      "Apply the changes. Without this flag, the command is a preview."},
     {F_BACKUP_RESTORE, "to-index", 0, FLAG_IS_POSITIVE, AT(backup.to_index),
@@ -181,11 +183,12 @@ const struct flag_info tool_flags[] = {
     {F_BACKUP_RESTORE | F_RECOVER_APPLY, "mark-compacted", 0, FLAG_IS_BOOL,
      AT(backup.mark_compacted), NULL, "true",
      "Mark all earlier revisions as compacted, which cancels old watches.\n"
-     "An increased revision always implies it."},
+     "An increased revision always implies it, and --bump-revision 0 never."},
     {F_BACKUP_RESTORE, "skip-hash-check", 0, FLAG_IS_BOOL, AT(skip_hash_check),
      NULL, NULL,
      "Do not compare HashKV with the values that the cluster recorded. The\n"
-     "objects' checksums are still verified."},
+     "checksums of a backup's objects are still verified. For a snapshot,\n"
+     "accept a missing or wrong checksum."},
     {F_BACKUP, "backup-url", 0, FLAG_IS_TEXT, AT(backup.url), "URL", NULL,
      "The backup location: file:///dir or s3://bucket/prefix. This flag and\n"
      "the S3 flags default to the server's variables, such as "

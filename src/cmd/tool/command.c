@@ -68,6 +68,8 @@ const struct command tool_commands[] = {
      "Run it on a running member. It moves the leadership first, and refuses\n"
      "if the remaining voters have no quorum. The name can also be a member "
      "ID.\n"
+     "The host keeps the CA keys and a valid server certificate. Erase them,\n"
+     "or run \"chorad cluster rotate-ca\".\n"
      "If the command is interrupted, run it again. Exit status: 0 success,\n"
      "1 failure, 3 the member was removed but had no registered certificate.",
      cluster_remove_run},
@@ -76,11 +78,11 @@ const struct command tool_commands[] = {
      "Takes the server's flags, as in quota-backend-bytes=8GiB. An empty "
      "value\n"
      "removes a setting. It checks the settings first, and restarts only if\n"
-     "the other voters keep a quorum. If the member does not become healthy,\n"
-     "it puts the old settings back. Run it on one host after another; it\n"
-     "names the hosts that still differ. Without systemd, it saves the\n"
-     "settings, and you restart the member. If the command is interrupted,\n"
-     "run it again.",
+     "the other voters, if any, keep a quorum. If a healthy member does not\n"
+     "become healthy again, it puts the old settings back. Run it on one host\n"
+     "after another; it names the hosts that still differ. Without systemd,\n"
+     "it saves the settings, and you restart the member. If the command is\n"
+     "interrupted, run it again.",
      cluster_set_run},
     {"cluster rotate-ca", "status|start|accept|switch|finish|cancel", 0, 1,
      F_ROTATE | F_SITE, "replace the cluster's CAs, without a restart",
@@ -91,8 +93,8 @@ const struct command tool_commands[] = {
      "  finish   on each host, removes the old CAs\n"
      "  cancel   on each host, removes the new CAs; only before any switch\n"
      "Before the switch, run \"chorad app renew\" for each application. The\n"
-     "command refuses a step that would lock out a member or an application.\n"
-     "If a step is interrupted, run it again.",
+     "command refuses a step that would lock out a member or a known\n"
+     "application. If a step is interrupted, run it again.",
      cluster_rotate_ca_run},
     {"cluster set-address", "<address>[,<name>...]", 1, 1, F_SITE,
      "move the member on this host to the host's new address",
@@ -254,7 +256,7 @@ const struct command tool_commands[] = {
      F_CHANGES | F_REPORT_OUT | F_CONNECTION | F_OWN_MEMBER,
      "show who has changed a key of a running cluster, and when",
      "Searches the audit logs of all members (--audit-log), and the revisions\n"
-     "in the store. Without a key or --prefix, it also shows administration\n"
+     "in the store. With only --since or --by, it also shows administration\n"
      "and refused logins. It names the members and the periods whose records\n"
      "are missing, and ends with the command that reverts the last delete.\n"
      "With authentication, the user needs the root role. Log in with\n"
@@ -335,10 +337,10 @@ const struct command tool_commands[] = {
      application_remove_run},
     {"certs renew", "", 0, 0, F_CERTS | F_CA_DIR | F_CONNECTION,
      "renew all certificates in a directory that the CA has signed",
-     "Each certificate keeps its key and all its names, so a revoked one "
-     "stays\n"
-     "revoked. It uses the cluster as \"chorad certs client\" does. Exit "
-     "status:\n"
+     "Each certificate keeps its key and all its names. One that \"chorad app\n"
+     "revoke\" has invalidated stays invalid. One on a revocation list (CRL)\n"
+     "would become valid again, so delete its file first. The command uses\n"
+     "the cluster as \"chorad certs client\" does. Exit status:\n"
      "0 success, 1 failure, 3 some files were skipped.",
      certs_renew_run},
     {"certs client", "<user>", 1, 1,

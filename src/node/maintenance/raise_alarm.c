@@ -56,8 +56,9 @@ void maintenance_raise_alarm(struct maintenance *maintenance,
              LOG_HEX("member-id", maintenance->domain->member_id),
              LOG_STR("remedy",
                      "this member's store is damaged and the cluster "
-                     "refuses writes; remove the member with `etcdctl member "
-                     "remove`, empty its data directory and add it again"));
+                     "refuses writes; if other members have the data, remove "
+                     "this one with `etcdctl member remove`, empty its data "
+                     "directory and add it again; otherwise restore a backup"));
     propose_alarm(
         maintenance, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE,
         (struct alarm){maintenance->domain->member_id, (int32_t)type}, bit);

@@ -17,9 +17,9 @@
 #define RETRY_ELECTIONS 15
 
 #define REPAIR_REMEDY                                                          \
-    "fix the cause and restart this member; or remove it with `etcdctl "       \
-    "member remove`, empty its data and WAL directories and add it again; or " \
-    "restore "                                                                 \
+    "if the other members have a quorum, fix the cause and restart this "      \
+    "member, or remove it with `etcdctl member remove`, empty its data and "   \
+    "WAL directories and add it again; otherwise keep its data, and restore "  \
     "the cluster with `chorad snapshot restore`"
 
 void damage_init(struct damage *damage)
