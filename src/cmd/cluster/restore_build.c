@@ -4,6 +4,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/defaults.h"
+#include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 #include "chorad/config.h"
@@ -221,6 +222,8 @@ int restore_build(struct host_restore *r, const char *source,
     char *members = mem_printf("%s=%s", host->name, url);
     struct restore_request request = {
         .from = source,
+        .from_wal_dir =
+            file_is_same(source, r->site->data_dir) ? r->wal_dir : NULL,
         .name = host->name,
         .initial_cluster = members,
         .initial_cluster_token = host->identity,

@@ -185,24 +185,24 @@ static int move_dir_aside(const char *dir, const char *name,
 
 /* A restore from the old data looks for its WAL in that data's directory. A failure must
  * not end this restore, because the old member has already been moved aside. */
-static void link_old_wal(const char *old_data, const char *old_wal)
+static void link_old_wal(const struct host_restore *r, const char *name)
 {
-    struct data_path member = data_path(old_data, DATA_MEMBER);
-    struct data_path link = data_path(old_data, DATA_WAL);
-    struct stat status;
+    struct data_path old_data = data_path(r->site->data_dir, name);
+    struct data_path old_wal = data_path(r->wal_dir, name);
+    struct data_path member = data_path(old_data.text, DATA_MEMBER);
+    struct data_path link = data_path(old_data.text, DATA_WAL);
 
-    if (!file_exists(member.text) || !file_exists(old_wal))
+    if (!file_exists(member.text) || !file_exists(old_wal.text))
         return;
     /* An operator's link would now lead to the new cluster's WAL. */
-    if (lstat(link.text, &status) == 0 && S_ISLNK(status.st_mode))
+    if (file_is_same(link.text, r->wal_dir))
         (void)unlink(link.text);
-    if (symlink(old_wal, link.text) != 0 ||
+    if (symlink(old_wal.text, link.text) != 0 ||
         file_sync_dir(member.text, NULL) < 0)
         (void)fprintf(stderr,
                       "Warning: cannot create the link %s: %s. Before you "
-                      "return to the old "
-                      "data, make that path a link to %s.\n",
-                      link.text, strerror(errno), old_wal);
+                      "return to the old data, make that path a link to %s.\n",
+                      link.text, strerror(errno), old_wal.text);
 }
 
 /* An empty peers file keeps a member without data from founding a cluster, or from
@@ -249,8 +249,7 @@ int restore_move_aside(const struct host_restore *r, struct errmsg *msg)
         return err;
     err = move_dir_aside(r->wal_dir, name, LOG_ENTRIES, msg);
     if (err == 0)
-        link_old_wal(data_path(data_dir, name).text,
-                     data_path(r->wal_dir, name).text);
+        link_old_wal(r, name);
     return err;
 }
 

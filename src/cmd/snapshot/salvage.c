@@ -6,10 +6,12 @@
 
 #include "chorad/alarm.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/file.h"
 #include "chorad/data_dir.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static int open_salvaged(void *arg, struct errmsg *msg)
@@ -17,6 +19,11 @@ static int open_salvaged(void *arg, struct errmsg *msg)
     struct salvage *s = arg;
     int err = database_open(&s->db, s->request->from, msg);
 
+    if (s->request->from_wal_dir != NULL && s->db.wal_dir != NULL &&
+        !file_exists(s->db.wal_dir)) {
+        free(s->db.wal_dir);
+        s->db.wal_dir = mem_strdup(s->request->from_wal_dir);
+    }
     if (err < 0 || s->request->skip_hash_check)
         return err;
     return err_set(

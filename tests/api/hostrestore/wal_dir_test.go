@@ -1,0 +1,76 @@
+package hostrestore
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"chorad.tests/api/harness"
+)
+
+// crashedHost returns a stopped host whose last write is only in its separate WAL directory, and an earlier snapshot.
+func crashedHost(t *testing.T) (h *host, snapshot string) {
+	h = harness.NewManagedHost(t, "m1")
+	h.Run("init", "--name", "m1", "--wal-dir", filepath.Join(h.Dir, "wal"))
+	h.FinishSetup()
+	snapshot = saveSnapshot(h)
+	harness.ShutdownManaged(h)
+
+	store, older := filepath.Join(h.Dir, "data/member/kv"), filepath.Join(h.Dir, "older")
+	harness.Run(t, "cp", "-a", store, older).Expect(t, 0, "")
+	h.Restart()
+	put(h, "only-in-wal")
+	harness.ShutdownManaged(h)
+	harness.Must(t, os.RemoveAll(store))
+	harness.Must(t, os.Rename(older, store))
+	return h, snapshot
+}
+
+func TestRestoreFromOwnDataReadsItsWALDirectory(t *testing.T) {
+	t.Parallel()
+	h, _ := crashedHost(t)
+	restore(h, "--from", filepath.Join(h.Dir, "data"), "--skip-hash-check")
+	harness.RequireManaged(t, "only-in-wal", h)
+}
+
+// The old data and the old WAL are moved aside in different directories.
+func TestReturnToOldDataWithWALDirectory(t *testing.T) {
+	t.Parallel()
+	h, snapshot := crashedHost(t)
+	// A link that the operator has made would lead to the new cluster's WAL after the restore.
+	harness.Must(t, os.Symlink(filepath.Join(h.Dir, "wal"), filepath.Join(h.Dir, "data/member/wal")))
+	harness.RequireText(t, h.Run("restore", "--from", snapshot), "To return to it")
+	old, err := filepath.Glob(filepath.Join(h.Dir, "data/before-restore-*"))
+	harness.Must(t, err)
+	restore(h, "--from", old[0], "--skip-hash-check")
+	harness.RequireManaged(t, "only-in-wal", h)
+}
+
+func TestRestoreWithWALInsideTheData(t *testing.T) {
+	t.Parallel()
+	h := harness.NewManagedHost(t, "m1")
+	h.Run("init", "--name", "m1", "--wal-dir", h.Dir+"/data/member/wal/")
+	h.FinishSetup()
+	put(h, "kept")
+	snapshot := saveSnapshot(h)
+	harness.ShutdownManaged(h)
+
+	settings := filepath.Join(h.Dir, "chorad.env")
+	text, err := os.ReadFile(settings)
+	harness.Must(t, err)
+	setWALDir := func(path string) {
+		harness.WriteFile(t, settings, strings.Replace(string(text), "data/member/wal/", path, 1), 0o600)
+	}
+	for _, path := range []string{"data/member/other", "data/member", "data/./member"} {
+		setWALDir(path)
+		h.Fails("which a restore replaces", "restore", "--from", snapshot)
+	}
+	requireOldCopies(h, oldStores, 0)
+	for _, path := range []string{"data//member/wal", "data/member/wal/"} {
+		setWALDir(path)
+		h.Run("restore", "--from", snapshot)
+	}
+	h.FinishSetup()
+	harness.RequireManaged(t, "kept", h)
+}
