@@ -119,6 +119,13 @@ func TestQueryRefusesWhatItCannotDo(t *testing.T) {
 	for _, line := range []struct{ typed, answer string }{
 		{"del /a > /dev/null", "operator > is not supported"},
 		{"put /a <<< 2", "operator <<< is not supported"},
+		{"put /b $(put /a 2) ; get /a", "operator ; is not supported"},
+		{`put /a "$HOME"`, "operator $ is not supported"},
+		{"del /a # a comment", "operator # is not supported"},
+		{"del / /0 /b", "too many arguments"},
+		{"del /\u00a0/b", "0"},
+		{`txn <<< $'\nput /a \xff\n'`, "not UTF-8"},
+		{`txn <<< $'\nput /a 2' 3`, "one word"},
 		{"del / /0 --from-key", "conflicting ranges"},
 		{"del / --prefix=no", "use true or false"},
 		{"del / --prefix=0", "0"},

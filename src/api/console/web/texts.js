@@ -724,7 +724,7 @@ export const texts = {
     quote: "Missing closing quote.",
     interactive: (/** @type {string} */ name) => `The command "${name}" needs confirmation or input, so it cannot run inside $( ). Run it on its own line.`,
     incomplete: "A command inside $( ) has returned only some of its keys. Give it a --limit.",
-    operator: (/** @type {string} */ operator) => `The shell's operator ${operator} is not supported. If it is part of a key or value, put that in quotes.`,
+    operator: (/** @type {string} */ operator) => `The shell's operator ${operator} is not supported. If it is part of a key or value, put that in single quotes.`,
     endless: (/** @type {string} */ name) => `The command "${name}" supports neither pipes nor --write-out. Run it without them.`,
     filters: "Supported pipes: grep WORD, grep -v WORD, count, head N, jq PATH.",
     jq: "Only jq paths are supported, for example .kvs[].key",

@@ -38,7 +38,8 @@ export const fromHex = (text) => {
  * The range that a command names by its values and flags.
  * @param {Arguments} given
  */
-export function rangeOf({ values: [key = "", end], flags }) {
+export function rangeOf({ values: [key = "", end, ...rest], flags }) {
+  if (rest.length > 0) throw new Error("too many arguments: a range has a key and at most one end key");
   if ([end !== undefined, flags.prefix, flags["from-key"]].filter(Boolean).length > 1) {
     throw new Error("conflicting ranges: give only one of an end key, --prefix and --from-key");
   }
@@ -195,7 +196,13 @@ export function txnRequest(text) {
 }
 
 /** @param {Arguments} given `txn <<< TEXT`, as bash has it */
-export const txnOf = ({ values }) => txnRequest(toText(values.join("").replace(/^<<</, "")) ?? "");
+export function txnOf({ values }) {
+  const [input = "", ...rest] = values[0] === "<<<" ? values.slice(1) : values;
+  if (rest.length > 0) throw new Error("txn takes one word as its input: put all of it in quotes");
+  const text = toText(input.replace(/^<<</, ""));
+  if (text === null) throw new Error(String.raw`the input of txn is not UTF-8: write other bytes as "\xff" inside it`);
+  return txnRequest(text);
+}
 
 /** @param {Arguments} given */
 export function txnDeletes(given) {
@@ -212,10 +219,11 @@ export async function txn(given) {
   const json = await call("/v3/kv/txn", request);
   /** @type {Cell[][]} */
   const rows = [[json.succeeded ? "SUCCESS" : "FAILURE"]];
+  /** @type {(string | undefined)[]} */
+  const omitted = [];
   for (const { response_range: range, response_put: put, response_delete_range: del } of json.responses ?? []) {
     rows.push([""], ...(range ? gotRows(range) : put ? putRows(put) : delRows(del)));
-    const omitted = range && omission(range);
-    if (omitted) rows.push([omitted]);
+    if (range) omitted.push(omission(range));
   }
-  return { rows, json };
+  return { rows, json, omission: omitted.filter(Boolean).join("\n") };
 }

@@ -47,11 +47,11 @@ function selected({ values, json, rows }, path) {
  */
 function filtered(output, [name, ...values]) {
   const { rows, head } = output;
-  const not = values[0] === "-v";
+  const not = values.slice(0, -1).includes("-v");
   if (name === "count" || (name === "wc" && values[0] === "-l")) return { rows: [[String(rows.length)]] };
   if (name === "head") return { head, rows: rows.slice(0, Number(values.at(-1)?.replace("-", "") ?? 10)) };
   if (name === "jq") return selected(output, toText(values.filter((value) => !value.startsWith("-")).at(-1) ?? ".") ?? "");
-  if (name !== "grep" || values.length !== (not ? 2 : 1)) throw new Error(texts.query.filters);
+  if (name !== "grep" || values.length === 0 || values.slice(0, -1).some((flag) => flag !== "-v" && flag !== "-F")) throw new Error(texts.query.filters);
   const wanted = toText(values.at(-1) ?? "") ?? "";
   return { head, rows: rows.filter((row) => rowText(row).includes(wanted) !== not) };
 }
@@ -71,11 +71,9 @@ const BEFORE = /^(sudo|docker|docker-compose|kubectl|etcdctl|\w+=.*)$/;
 
 /**
  * Plans a line whose substitutions have run. Throws for anything that it would not do as a shell and etcdctl do.
- * @param {string} line @param {import("./words.js").Substitute} [substitute]
+ * @param {{pipe: string[][], operators: string[]}} read
  */
-function planExpanded(line, substitute) {
-  const read = words(line, substitute);
-  if (!read) throw new Error(texts.query.quote);
+function planExpanded(read) {
   const [given, ...filters] = read.pipe;
   if (BEFORE.test(given[0])) given.splice(0, given.indexOf("etcdctl") + 1); // also as typed for a container
   // Flags that hold for every command may stand in front of it.
@@ -83,8 +81,7 @@ function planExpanded(line, substitute) {
   while (given[0]?.startsWith("--")) leading.push(...given.splice(0, given[0].includes("=") ? 1 : 2));
   const command = commandOf(given);
   if (!command) throw new Error(texts.query.unknown(given.slice(0, 2).join(" ")));
-  const operator = read.operators.find((one) => one !== "<<<" || command.name !== "txn");
-  if (operator) throw new Error(texts.query.operator(operator));
+  if (read.operators.length > 0 && command.name !== "txn") throw new Error(texts.query.operator("<<<"));
   const { flags = [], least = 0, takes, loss, run, follow, secret } = commands[command.name];
   const parsed = parse([...leading, ...given.slice(command.length)], [...flags, ...GLOBAL]);
   // The console shows revisions with thousands separators.
@@ -128,12 +125,15 @@ async function outputOf(line) {
 export async function plan(line) {
   /** @type {string[]} */
   const inner = [];
-  words(line, (command) => {
+  const read = words(line, (command) => {
     inner.push(command);
     return "";
   });
+  if (!read) throw new Error(texts.query.quote);
+  const operator = read.operators.find((one) => one !== "<<<");
+  if (operator) throw new Error(texts.query.operator(operator));
   /** @type {string[]} */
   const outputs = [];
   for (const command of inner) outputs.push(await outputOf(command));
-  return planExpanded(line, () => outputs.shift() ?? "");
+  return planExpanded(words(line, () => outputs.shift() ?? "") ?? read);
 }

@@ -3,15 +3,15 @@ import { fromText } from "../core/bytes.js";
 
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
 
-const ESCAPES = { a: "\x07", b: "\b", f: "\f", n: "\n", t: "\t", r: "\r", v: "\v", "\\": "\\", "'": "'", '"': '"' };
-const ESCAPE = /(\\x[0-9a-fA-F]{1,2}|\\[0-7]{1,3}|\\u[0-9a-fA-F]{4}|\\.)/su;
+const ESCAPES = { a: "\x07", b: "\b", e: "\x1b", f: "\f", n: "\n", t: "\t", r: "\r", v: "\v", "\\": "\\", "'": "'", '"': '"' };
+const ESCAPE = /(\\x[0-9a-fA-F]{1,2}|\\[0-7]{1,3}|\\u[0-9a-fA-F]{1,4}|\\U[0-9a-fA-F]{1,8}|\\.)/su;
 const INNER = String.raw`\$\((?:[^()'"]|'[^']*'|"[^"]*")*\)`;
 const PART = new RegExp(
-  String.raw`'([^']*)'|\$'((?:[^'\\]|\\.)*)'|"((?:${INNER}|(?!\$\()[^"\\]|\\.)*)"|(${INNER})|\\(.)|(\s+)|(\|)|([^\s'"\\|$]+|\$)`,
+  String.raw`'([^']*)'|\$'((?:[^'\\]|\\.)*)'|"((?:${INNER}|(?!\$\()[^"\\]|\\.)*)"|(${INNER})|\\(.)|([ \t\n]+)|(\|)|([^ \t\n'"\\|$]+|\$[\w{]?)`,
   "suy",
 );
 const IN_DOUBLE_QUOTES = new RegExp(String.raw`(${INNER}|\\["\\$\x60])`, "su");
-const OPERATOR = /<<<|[<>;&`()]/g;
+const OPERATOR = /<<<|[<>;&`()]|\$(?=[\w{])/g;
 
 /**
  * $'' of bash, and "" of Go.
@@ -21,7 +21,7 @@ const OPERATOR = /<<<|[<>;&`()]/g;
 export const unescape = (text) => text.split(ESCAPE).map((part, i) => {
   if (i % 2 === 0) return fromText(part);
   if (/^\\x./.test(part)) return String.fromCharCode(parseInt(part.slice(2), 16));
-  if (/^\\u./.test(part)) return fromText(String.fromCharCode(parseInt(part.slice(2), 16)));
+  if (/^\\u./i.test(part)) return fromText(String.fromCodePoint(Math.min(parseInt(part.slice(2), 16), 0x10ffff)));
   if (/^\\[0-7]/.test(part)) return String.fromCharCode(parseInt(part.slice(1), 8) & 0xff);
   return ESCAPES[part[1]] ?? fromText(part);
 }).join("");
@@ -66,14 +66,17 @@ export function words(line, substitute = () => "") {
       continue;
     }
     if (word === undefined) last = at;
+    if (word === undefined && plain?.startsWith("#")) operators.push("#");
     operators.push(...plain?.match(OPERATOR) ?? []);
     if (inner !== undefined) {
       for (const [i, field] of substitute(inner.slice(2, -1)).split(/[ \t\n]+/).entries()) {
         if (i > 0) end();
         if (field) word = (word ?? "") + field;
       }
-    } else if (double !== undefined) word = (word ?? "") + doubleQuoted(double, substitute);
-    else word = (word ?? "") + (dollar !== undefined ? unescape(dollar) : fromText(single ?? escaped ?? plain));
+    } else if (double !== undefined) {
+      operators.push(...double.split(IN_DOUBLE_QUOTES).filter((_, i) => i % 2 === 0).join(" ").match(/`|\$(?=[\w{])/g) ?? []);
+      word = (word ?? "") + doubleQuoted(double, substitute);
+    } else word = (word ?? "") + (dollar !== undefined ? unescape(dollar) : fromText(single ?? escaped ?? plain));
   }
   end();
   return { pipe, last, operators };
