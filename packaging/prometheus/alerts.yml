@@ -49,7 +49,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The leader of {{ $labels.job }} changed more than 4 times in 15 minutes."
+          summary: "The leader of {{ $labels.job }} changed at least 4 times in 15 minutes."
           runbook: docs/monitoring.md#choradleaderchanges
       - alert: ChoradOverloaded
         expr: sum by (job, instance) (rate(chorad_overload_refused_total[2m])) > 0

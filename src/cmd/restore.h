@@ -34,7 +34,7 @@ struct restore_hook {
 /* What to restore, and for which member. All pointers are borrowed. */
 struct restore_request {
     const char *from; /* a path, or a backup's URL */
-    /* The WAL of a data directory that has no member/wal; may be NULL. */
+    /* The WAL of a data directory that has none in member/wal; may be NULL. */
     const char *from_wal_dir;
     /* These have the meaning of the server's flags. The directories may be NULL. */
     const char *name;

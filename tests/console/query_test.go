@@ -183,6 +183,7 @@ func TestDocumentedLines(t *testing.T) {
 		{"etcdctl snapshot restore backup.db --name etcd1 --initial-cluster etcd1=http://etcd1:2380 --data-dir /etcd-data", "Run it in a shell"},
 		{"etcdctl role add dev", "Role dev created"},
 		{"etcdctl role grant-permission dev readwrite /chora/ --prefix", "Role dev updated"},
+		{"etcdctl user add bob:secret", "User bob created"},
 		{"etcdctl user add root", ""},
 	} {
 		u.typed(line.typed, line.answer)

@@ -114,6 +114,7 @@ func (s *store) loseData() {
 	steps := s.manual("Replace a node's lost data")
 	s.on("node-3", "stop_member; rm -r /var/lib/etcd/*; cp /etc/kubernetes/chorad.yaml /etc/kubernetes/manifests/etcd.yaml")
 	s.prints(`cat "$KUBE_DIR"/node-3/log/pods/kube-system_etcd-*/etcd/*.log`, `"level":"fatal"`)
+	s.on("node-3", "stop_member; rm -rf /var/lib/etcd/*")
 	s.on("node-1", strings.NewReplacer("m3", "node-3", "10.0.0.3", "198.18.3.2").Replace(steps[0]))
 	s.on("node-3", steps[1])
 }

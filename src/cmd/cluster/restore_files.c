@@ -197,6 +197,8 @@ static void link_old_wal(const struct host_restore *r, const char *name)
     /* An operator's link would now lead to the new cluster's WAL. */
     if (file_is_same(link.text, r->wal_dir))
         (void)unlink(link.text);
+    /* A WAL that was moved elsewhere can leave an empty directory. */
+    (void)rmdir(link.text);
     if (symlink(old_wal.text, link.text) != 0 ||
         file_sync_dir(member.text, NULL) < 0)
         (void)fprintf(stderr,

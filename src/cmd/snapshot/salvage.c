@@ -6,24 +6,37 @@
 
 #include "chorad/alarm.h"
 #include "chorad/base/clock.h"
-#include "chorad/base/file.h"
 #include "chorad/data_dir.h"
+#include "chorad/wal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+/* A member that has a separate WAL directory can have an empty member/wal. */
+static int find_salvaged_wal(struct salvage *s, struct errmsg *msg)
+{
+    bool exists;
+    int err;
+
+    if (s->request->from_wal_dir == NULL || s->db.wal_dir == NULL)
+        return 0;
+    err = wal_exists(s->db.wal_dir, &exists, msg);
+    if (err == 0 && !exists) {
+        free(s->db.wal_dir);
+        s->db.wal_dir = mem_strdup(s->request->from_wal_dir);
+    }
+    return err;
+}
+
 static int open_salvaged(void *arg, struct errmsg *msg)
 {
     struct salvage *s = arg;
     int err = database_open(&s->db, s->request->from, msg);
 
-    if (s->request->from_wal_dir != NULL && s->db.wal_dir != NULL &&
-        !file_exists(s->db.wal_dir)) {
-        free(s->db.wal_dir);
-        s->db.wal_dir = mem_strdup(s->request->from_wal_dir);
-    }
+    if (err == 0)
+        err = find_salvaged_wal(s, msg);
     if (err < 0 || s->request->skip_hash_check)
         return err;
     return err_set(
@@ -164,7 +177,7 @@ static void print_missing(const struct salvage *s)
         (void)puts(
             "May be missing: later writes that were only in the WAL, "
             "which was not found. If the member has a separate --wal-dir, link "
-            "it (`ln -sfn /WAL_DIR DATA_DIR/member/wal`) and restore DATA_DIR "
+            "it (`ln -sfT /WAL_DIR DATA_DIR/member/wal`) and restore DATA_DIR "
             "again.");
     else
         (void)puts("The WAL has no later entries. If this is a copy, writes "

@@ -167,6 +167,11 @@ int status_run(const struct options *options)
     if (err == 0)
         err = read_records(&s, &msg);
     progress_meter_end(&s.meter);
+    if (err == 0 && !image.has_sum)
+        (void)fputs("Warning: the file has no checksum, so only its structure "
+                    "was checked. If it is a saved snapshot, it is incomplete; "
+                    "save it again.\n",
+                    stderr);
     code = err == 0 ? print_status(&s, options->write_out) : tool_fail(&msg);
     keys_close(&s.keys);
     bbolt_file_close(&image);

@@ -191,8 +191,9 @@ const struct command tool_commands[] = {
     {"backup prune", "", 0, 0,
      F_BACKUP | F_HISTORY | F_PRUNE | F_DRY_RUN | F_REPORT_OUT | F_PROGRESS,
      "remove the expired objects of one timeline from a continuous backup",
-     "The leader does this for its own timeline. The newest base and the\n"
-     "newest verified base always stay, each with the log after it.",
+     "The leader does this for its own timeline. The newest base always\n"
+     "stays with the log after it, and the newest verified base with the\n"
+     "verified part of its log.",
      backup_prune_run},
     {"backup now", "", 0, 0,
      F_TIMEOUT | F_REPORT_OUT | F_CONNECTION | F_OWN_MEMBER,
@@ -332,8 +333,8 @@ const struct command tool_commands[] = {
      application_revoke_run},
     {"app remove", "<name>", 1, 1, F_CONNECTION | F_OWN_MEMBER,
      "revoke an application, and delete its user and its role",
-     "Its keys and their limits stay. Exit status: as for \"chorad app "
-     "revoke\".",
+     "Its keys and their limits stay, and so does a role that another user\n"
+     "has. Exit status: as for \"chorad app revoke\".",
      application_remove_run},
     {"certs renew", "", 0, 0, F_CERTS | F_CA_DIR | F_CONNECTION,
      "renew all certificates in a directory that the CA has signed",

@@ -34,7 +34,7 @@ static const char imported_readme[] =
     " of the WAL\n\n" BACKUP_AND_EXPORT
     "etcd can also start on this directory while it can replay the writes\n"
     "after entry %" PRIu64 " from the WAL:\n\n"
-    "  etcd 3.7    for about --snapshot-count entries\n"
+    "  etcd 3.7    until chorad's first Raft snapshot, which can come soon\n"
     "  older etcd  until the cluster version changes, which it does when the\n"
     "              last such member leaves, or until chorad removes that part\n"
     "              of the WAL or receives a snapshot from its leader\n\n"

@@ -30,7 +30,10 @@ func crashedHost(t *testing.T) (h *host, snapshot string) {
 func TestRestoreFromOwnDataReadsItsWALDirectory(t *testing.T) {
 	t.Parallel()
 	h, _ := crashedHost(t)
+	// Moving the WAL to its own disk can leave this directory behind.
+	harness.Must(t, os.Mkdir(filepath.Join(h.Dir, "data/member/wal"), 0o700))
 	restore(h, "--from", filepath.Join(h.Dir, "data"), "--skip-hash-check")
+	requireOldCopies(h, "data/before-restore-*/member/wal/*.wal", 1)
 	harness.RequireManaged(t, "only-in-wal", h)
 }
 

@@ -26,8 +26,10 @@ static void status_says_what_is_in_it(void **state)
     tool_image(f, "m", "bare", false);
     simple = mem_strdup(tool_must(f, "snapshot status %/image"));
     assert_int_equal(sscanf(simple, "%x, 6, 2, ", &hash), 1);
+    assert_null(strstr(f->err, "no checksum"));
     /* The checksum behind it isn't part of it. */
     assert_string_equal(tool_must(f, "snapshot status %/bare"), simple);
+    assert_non_null(strstr(f->err, "no checksum"));
     free(simple);
     (void)snprintf(want, sizeof(want),
                    "{\"hash\":%u,\"revision\":6,\"totalKey\":2,", hash);

@@ -28,7 +28,7 @@ const typed = JSON.parse(localStorage.getItem(TYPED) ?? "[]");
 
 /** @param {string} line */
 function remember(line) {
-  if (typed.at(-1) === line || /^user\s+add\b|--user\b|--password\b/.test(line)) return; // they have a password in them
+  if (typed.at(-1) === line || /\buser\s+add\b|--user\b|--password\b/.test(line)) return; // they have a password in them
   typed.push(line);
   typed.splice(0, typed.length - 200);
   localStorage.setItem(TYPED, JSON.stringify(typed));
