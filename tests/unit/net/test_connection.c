@@ -653,6 +653,42 @@ static void test_no_room(void **state)
         close(fds[i]);
 }
 
+static unsigned shard_released;
+
+static void hold_shard(struct loop_task *task)
+{
+    (void)task;
+    note(&seen.ran);
+    wait_for(&shard_released, 1);
+}
+
+/* Sockets that wait for a busy shard must not use up the file descriptors. */
+static void test_arrivals_are_bounded(void **state)
+{
+    struct fixture *f = *state;
+    struct shards_config config = {
+        .n = 1, .name = "test", .max_connections = 3};
+    struct loop_task hold = {.run = hold_shard};
+    int fds[100];
+    unsigned waiting = 0;
+
+    shards_close(f->shards);
+    f->shards = shards_open(&config);
+    shards_start(f->shards);
+    shard_post(shards_at(f->shards, 0), &hold);
+    wait_for(&seen.ran, 1);
+    for (size_t i = 0; i < 100; i++) {
+        fds[i] = dial(f, &idle);
+        waiting +=
+            poll(&(struct pollfd){.fd = fds[i], .events = POLLIN}, 1, 0) == 0;
+    }
+    note(&shard_released);
+    wait_for(&seen.opened, 1);
+    for (size_t i = 0; i < 100; i++)
+        close(fds[i]);
+    assert_in_range(waiting, 4, 50);
+}
+
 #define DYING 20
 
 static unsigned closed_by_next_turn;
@@ -745,6 +781,7 @@ int main(void)
         TEST(test_echo),
         TEST(test_choice),
         TEST(test_no_room),
+        TEST(test_arrivals_are_bounded),
         TEST(test_choice_too_late),
         TEST(test_large),
         TEST(test_one_share_a_turn),
