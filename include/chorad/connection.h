@@ -135,6 +135,10 @@ struct connection_protocol {
     void (*closed)(void *state);
 };
 
+/* Returns true while the shards are at max_connections, and have yet to make room for the
+ * sockets that they were given. Accept no further socket then. Any thread may call this. */
+bool shards_are_full(const struct shards *shards);
+
 /* Serves a connected, non-blocking socket on the next shard, round-robin. Takes
  * ownership of `fd`. Any thread may call this. `protocol` and `arg` must
  * outlive the connection. */

@@ -25,6 +25,8 @@ struct listener_config {
 struct listener_target {
     void (*take)(void *arg, int fd);
     void *arg;
+    /* While this returns true, connections wait in the kernel's backlog. May be NULL. */
+    bool (*is_full)(void *arg);
 };
 
 /* Raises the soft limit on open files to the hard limit, at most 2^20, and

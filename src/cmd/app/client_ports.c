@@ -193,6 +193,13 @@ static void take_client(void *arg, int fd)
         shards_take(shards, fd, speech->plain, speech->plain_arg);
 }
 
+static bool has_full_shards(void *arg)
+{
+    const struct port *port = arg;
+
+    return shards_are_full(port->ports->config.shards);
+}
+
 static struct port *find_port(struct client_ports *ports, const struct url *url,
                               const struct speech *speech)
 {
@@ -213,7 +220,8 @@ static int listen_on_url(struct client_ports *ports,
     struct port *port = find_port(ports, url, speech);
 
     if (port == NULL) {
-        struct listener_target target = {.take = take_client};
+        struct listener_target target = {.take = take_client,
+                                         .is_full = has_full_shards};
         int err;
 
         port = &ports->list[ports->n];

@@ -56,8 +56,9 @@ int app_repair(const struct config *config, struct node_config *node,
     phase.listeners = app_open_listeners(config, &loop);
     err = app_listen_for_peers(
         config, phase.listeners,
-        (struct listener_target){on_plain_repair_peer, &phase},
-        (struct listener_target){on_secure_repair_peer, &phase}, msg);
+        (struct listener_target){.take = on_plain_repair_peer, .arg = &phase},
+        (struct listener_target){.take = on_secure_repair_peer, .arg = &phase},
+        msg);
     if (err < 0 ||
         repair_start(&loop, node, on_repair_ended, &phase, &phase.repair) < 0)
         on_repair_ended(&phase, ERR_CANCELED);

@@ -170,7 +170,8 @@ static void on_secure_peer(void *arg, int fd)
 static int start_managed_host(struct app *app, struct errmsg *msg)
 {
     const struct url_list *urls = &app->config->listen_join_urls;
-    const struct listener_target target = {host_tasks_on_joiner, app->managed};
+    const struct listener_target target = {.take = host_tasks_on_joiner,
+                                           .arg = app->managed};
     int err = host_tasks_start(app->managed, app->node, &app->loop, msg);
 
     for (size_t i = 0; err == 0 && i < urls->n; i++)
@@ -189,8 +190,9 @@ static int open_ports(struct app *app, struct errmsg *msg)
     app->listeners = app_open_listeners(app->config, &app->loop);
     err = app_listen_for_peers(
         app->config, app->listeners,
-        (struct listener_target){on_peer, app->node},
-        (struct listener_target){on_secure_peer, app->node}, msg);
+        (struct listener_target){.take = on_peer, .arg = app->node},
+        (struct listener_target){.take = on_secure_peer, .arg = app->node},
+        msg);
     if (err == 0)
         err = client_ports_listen(app->clients.ports, app->listeners, msg);
     /* host_tasks_start checks a restored member's former peers. The peer port

@@ -179,45 +179,44 @@ static bool has_connection_room(struct shard *shard)
            connection_evict(shard);
 }
 
-static void refuse_connection(struct shards *shards, int fd)
-{
-    (void)close(fd);
-    atomic_fetch_sub_explicit(&shards->connections_n, 1, memory_order_relaxed);
-}
-
 static void take_arrival(struct loop_task *task)
 {
     struct arrival *arrival = container_of(task, struct arrival, task);
     struct shard *shard = arrival->shard;
 
-    if (shard->draining || !has_connection_room(shard))
-        refuse_connection(shard->shards, arrival->fd);
-    else
+    if (shard->draining || !has_connection_room(shard)) {
+        (void)close(arrival->fd);
+        atomic_fetch_sub_explicit(&shard->shards->connections_n, 1,
+                                  memory_order_relaxed);
+    } else {
         connection_open(shard, arrival->fd, arrival->protocol, arrival->arg);
+    }
     free(arrival);
+}
+
+bool shards_are_full(const struct shards *shards)
+{
+    size_t max = shards->config.max_connections;
+
+    return max > 0 &&
+           atomic_load_explicit(&shards->connections_n, memory_order_relaxed) >=
+               max + ARRIVALS_OVER_LIMIT_MAX;
 }
 
 void shards_take(struct shards *shards, int fd,
                  const struct connection_protocol *protocol, void *arg)
 {
-    size_t max = shards->config.max_connections;
-    /* The connection is counted now, so that sockets that still wait for their
-     * shard count toward max_connections. */
-    size_t before = atomic_fetch_add_explicit(&shards->connections_n, 1,
-                                              memory_order_relaxed);
-    struct arrival *arrival;
-    unsigned turn;
+    unsigned turn =
+        atomic_fetch_add_explicit(&shards->next, 1, memory_order_relaxed);
+    struct arrival *arrival = mem_zalloc(sizeof(*arrival));
 
-    if (max > 0 && before >= max + ARRIVALS_OVER_LIMIT_MAX) {
-        refuse_connection(shards, fd);
-        return;
-    }
-    turn = atomic_fetch_add_explicit(&shards->next, 1, memory_order_relaxed);
-    arrival = mem_zalloc(sizeof(*arrival));
     arrival->task.run = take_arrival;
     arrival->shard = &shards->list[turn % shards->n];
     arrival->protocol = protocol;
     arrival->arg = arg;
     arrival->fd = fd;
+    /* The connection is counted now, so that sockets that still wait for their
+     * shard count toward max_connections. */
+    atomic_fetch_add_explicit(&shards->connections_n, 1, memory_order_relaxed);
     shard_post(arrival->shard, &arrival->task);
 }

@@ -1,4 +1,4 @@
-/* Accepts connections, and pauses when file descriptors run out. */
+/* Accepts connections, and pauses when file descriptors run out or the target is full. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -13,6 +13,7 @@
  * flood of them does not delay the loop's other work. */
 #define ACCEPT_TURN 64
 #define PAUSE_MS 100
+#define FULL_PAUSE_MS 2
 #define LOG_EVERY_MS 10000
 
 static void on_readable(uv_poll_t *poll, int status, int events);
@@ -56,6 +57,23 @@ static void pause_accepting(struct listeners *listeners, int error)
     CHECK(err == 0);
 }
 
+/* Pauses only this listener, so that a full target does not keep peers out. */
+static bool pause_if_full(struct listener *listener)
+{
+    const struct listener_target *target = &listener->target;
+    uv_timer_t *pause = &listener->listeners->pause;
+
+    if (target->is_full == NULL || !target->is_full(target->arg))
+        return false;
+    (void)uv_poll_stop(&listener->poll);
+    if (!uv_is_active((uv_handle_t *)pause)) {
+        int err = uv_timer_start(pause, on_pause_over, FULL_PAUSE_MS, 0);
+
+        CHECK(err == 0);
+    }
+    return true;
+}
+
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
     struct listener *listener = poll->data;
@@ -63,9 +81,11 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     (void)status;
     (void)events;
     for (unsigned i = 0; i < ACCEPT_TURN && !listener->listeners->paused; i++) {
-        int fd =
-            accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        int fd;
 
+        if (pause_if_full(listener))
+            return;
+        fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             enum loop_timer_part before = loop_timer_part(TURN_CONNECTIONS);
 

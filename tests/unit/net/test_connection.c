@@ -677,14 +677,12 @@ static void test_arrivals_are_bounded(void **state)
     shards_start(f->shards);
     shard_post(shards_at(f->shards, 0), &hold);
     wait_for(&seen.ran, 1);
-    for (size_t i = 0; i < 100; i++) {
-        fds[i] = dial(f, &idle);
-        waiting +=
-            poll(&(struct pollfd){.fd = fds[i], .events = POLLIN}, 1, 0) == 0;
-    }
+    while (waiting < 100 && !shards_are_full(f->shards))
+        fds[waiting++] = dial(f, &idle);
     note(&shard_released);
     wait_for(&seen.opened, 1);
-    for (size_t i = 0; i < 100; i++)
+    assert_false(shards_are_full(f->shards));
+    for (size_t i = 0; i < waiting; i++)
         close(fds[i]);
     assert_in_range(waiting, 4, 50);
 }

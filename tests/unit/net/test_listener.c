@@ -38,6 +38,7 @@ struct fixture {
     unsigned taken;
     int fd; /* the last one handed over */
     bool closed;
+    bool is_full;
 };
 
 static void on_taken(void *arg, int fd)
@@ -120,7 +121,7 @@ static int connect_port(uint16_t port)
 
 static void listen_on(struct fixture *f, const char *url)
 {
-    const struct listener_target target = {on_taken, f};
+    const struct listener_target target = {.take = on_taken, .arg = f};
     struct errmsg msg = {""};
 
     assert_int_equal(listeners_add(f->listeners, url, &target, &msg), 0);
@@ -189,6 +190,38 @@ static void test_no_descriptors(void **state)
     (void)close(fd);
 }
 
+static bool is_full(void *arg)
+{
+    return ((const struct fixture *)arg)->is_full;
+}
+
+static void test_full_target_pauses_only_its_listener(void **state)
+{
+    struct fixture *f = *state;
+    const struct listener_target target = {on_taken, f, is_full};
+    int waiting;
+    int other;
+
+    open_front(f, &(struct listener_config){0});
+    assert_int_equal(
+        listeners_add(f->listeners, "http://127.0.0.1:0", &target, NULL), 0);
+    listen_on(f, "http://127.0.0.1:0");
+    f->is_full = true;
+    waiting = connect_port(listeners_port(f->listeners, 0));
+    send_text(waiting, PREFACE);
+    other = connect_port(listeners_port(f->listeners, 1));
+    run_until(f, &f->taken, 1, TEST_WAIT_MS);
+    run_until(f, &f->taken, 2, 50);
+    assert_int_equal(f->taken, 1);
+    (void)close(f->fd);
+
+    f->is_full = false;
+    run_until(f, &f->taken, 2, TEST_WAIT_MS);
+    assert_handed(f, PREFACE);
+    (void)close(waiting);
+    (void)close(other);
+}
+
 static void test_unix(void **state)
 {
     struct fixture *f = *state;
@@ -238,7 +271,7 @@ static void test_bad_urls(void **state)
         "unix://",
     };
     struct fixture *f = *state;
-    const struct listener_target target = {on_taken, f};
+    const struct listener_target target = {.take = on_taken, .arg = f};
     struct errmsg msg;
     char *url;
 
@@ -344,7 +377,7 @@ static void lose_ipv6(void)
 /* In a process of its own; each step that fails has its exit code. */
 static int listen_without_ipv6(struct fixture *f)
 {
-    const struct listener_target target = {on_taken, f};
+    const struct listener_target target = {.take = on_taken, .arg = f};
     struct errmsg msg = {""};
 
     lose_ipv6();
@@ -381,10 +414,14 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_hands_over),    TEST(test_no_descriptors),
-        TEST(test_unix),          TEST(test_bad_urls),
-        TEST(test_all_addresses), TEST(test_one_family),
+        TEST(test_hands_over),
+        TEST(test_no_descriptors),
+        TEST(test_unix),
+        TEST(test_bad_urls),
+        TEST(test_all_addresses),
+        TEST(test_one_family),
         TEST(test_without_ipv6),
+        TEST(test_full_target_pauses_only_its_listener),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
