@@ -88,7 +88,8 @@ function gotRows(answer, flags = {}) {
 const omission = (/** @type {any} */ answer) => (answer.more ? `… the first ${answer.kvs?.length ?? 0} of ${answer.count}` : undefined);
 /** @param {any[]} kvs @returns {Cell[][]} */
 const before = (kvs) => kvs.map(keyValue).flatMap((kv) => [[{ value: kv.key }], [{ value: kv.value }]]);
-const putRows = (/** @type {any} */ answer) => [["OK"], ...before(answer.prev_kv ? [answer.prev_kv] : [])];
+const previousRows = (/** @type {any} */ change) => before(change.prev_kv ? [change.prev_kv] : []);
+const putRows = (/** @type {any} */ answer) => [["OK"], ...previousRows(answer)];
 const delRows = (/** @type {any} */ answer) => [[answer.deleted ?? "0"], ...before(answer.prev_kvs ?? [])];
 
 /** @param {Arguments} given @returns {Promise<Output>} */
@@ -130,7 +131,7 @@ export async function watch(given, signal, onrows) {
     );
     onrows((result.events ?? []).flatMap((/** @type {any} */ event) => {
       const kv = keyValue(event.kv);
-      return [[event.type ?? "PUT"], ...before(event.prev_kv ? [event.prev_kv] : []), [{ key: kv.key }], [{ value: kv.value }]];
+      return [[event.type ?? "PUT"], ...previousRows(event), [{ key: kv.key }], [{ value: kv.value }]];
     }));
   });
 }

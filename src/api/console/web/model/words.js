@@ -28,10 +28,14 @@ export const unescape = (text) => text.split(ESCAPE).map((part, i) => {
 
 /** @typedef {(command: string) => Bytes} Substitute Returns the output of a command in $( ). */
 
-/** @param {string} text @param {Substitute} substitute @returns {Bytes} */
-const doubleQuoted = (text, substitute) => text.split(IN_DOUBLE_QUOTES).map((part, i) => {
-  if (i % 2 === 0) return fromText(part);
-  return part[0] === "$" ? substitute(part.slice(2, -1)) : part[1];
+/**
+ * Also adds the operators that a shell expands inside double quotes to `operators`.
+ * @param {string} text @param {Substitute} substitute @param {string[]} operators @returns {Bytes}
+ */
+const doubleQuoted = (text, substitute, operators) => text.split(IN_DOUBLE_QUOTES).map((part, i) => {
+  if (i % 2 === 1) return part[0] === "$" ? substitute(part.slice(2, -1)) : part[1];
+  operators.push(...part.match(OPERATOR)?.filter((one) => one === "$" || one === "`") ?? []);
+  return fromText(part);
 }).join("");
 
 /**
@@ -73,10 +77,8 @@ export function words(line, substitute = () => "") {
         if (i > 0) end();
         if (field) word = (word ?? "") + field;
       }
-    } else if (double !== undefined) {
-      operators.push(...double.split(IN_DOUBLE_QUOTES).filter((_, i) => i % 2 === 0).join(" ").match(/`|\$(?=[\w{])/g) ?? []);
-      word = (word ?? "") + doubleQuoted(double, substitute);
-    } else word = (word ?? "") + (dollar !== undefined ? unescape(dollar) : fromText(single ?? escaped ?? plain));
+    } else if (double !== undefined) word = (word ?? "") + doubleQuoted(double, substitute, operators);
+    else word = (word ?? "") + (dollar !== undefined ? unescape(dollar) : fromText(single ?? escaped ?? plain));
   }
   end();
   return { pipe, last, operators };
