@@ -145,6 +145,14 @@ bool shards_are_full(const struct shards *shards);
 void shards_take(struct shards *shards, int fd,
                  const struct connection_protocol *protocol, void *arg);
 
+/* A few connections do not count toward max_connections and are never evicted, so that health
+ * checks reach a full member. Call shards_take_reserved like shards_take, but only while
+ * shards_have_reserve returns true. */
+bool shards_have_reserve(const struct shards *shards);
+void shards_take_reserved(struct shards *shards, int fd,
+                          const struct connection_protocol *protocol,
+                          void *arg);
+
 /* Switches the connection to `protocol`, whose input begins with `first`. Call
  * it from `input`, `output` or a task posted to the connection's shard. The
  * caller frees the old protocol's state. */

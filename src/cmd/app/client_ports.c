@@ -179,25 +179,39 @@ int client_ports_check(const struct config *config, struct errmsg *msg)
     return 0;
 }
 
+/* Health checks and scrapes must succeed while clients hold all other connections. */
+static bool uses_reserve(const struct port *port)
+{
+    return port->speech == &port->ports->speeches[TRAFFIC_METRICS] &&
+           shards_have_reserve(port->ports->config.shards);
+}
+
 static void take_client(void *arg, int fd)
 {
     const struct port *port = arg;
     struct speech *speech = port->speech;
     struct shards *shards = port->ports->config.shards;
+    const struct connection_protocol *protocol = speech->plain;
+    void *protocol_arg = speech->plain_arg;
 
-    if (port->secure && port->plain)
-        shards_take(shards, fd, &connection_by_first_bytes, &speech->either);
-    else if (port->secure)
-        shards_take(shards, fd, &connection_by_handshake, &speech->tls);
+    if (port->secure && port->plain) {
+        protocol = &connection_by_first_bytes;
+        protocol_arg = &speech->either;
+    } else if (port->secure) {
+        protocol = &connection_by_handshake;
+        protocol_arg = &speech->tls;
+    }
+    if (uses_reserve(port))
+        shards_take_reserved(shards, fd, protocol, protocol_arg);
     else
-        shards_take(shards, fd, speech->plain, speech->plain_arg);
+        shards_take(shards, fd, protocol, protocol_arg);
 }
 
 static bool has_full_shards(void *arg)
 {
     const struct port *port = arg;
 
-    return shards_are_full(port->ports->config.shards);
+    return !uses_reserve(port) && shards_are_full(port->ports->config.shards);
 }
 
 static struct port *find_port(struct client_ports *ports, const struct url *url,

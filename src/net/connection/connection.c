@@ -76,8 +76,9 @@ static void linger_over(struct shard_timer *timer)
     connection_abort(container_of(timer, struct connection, linger));
 }
 
-void connection_open(struct shard *shard, int fd,
-                     const struct connection_protocol *protocol, void *arg)
+struct connection *connection_open(struct shard *shard, int fd,
+                                   const struct connection_protocol *protocol,
+                                   void *arg)
 {
     struct connection *c = mem_zalloc(sizeof(*c));
 
@@ -88,11 +89,8 @@ void connection_open(struct shard *shard, int fd,
     shard_timer_init(&c->linger, linger_over);
     backlog_open(c);
     if (uv_poll_init(&shard->loop, &c->poll, fd) != 0) {
-        (void)close(fd);
-        atomic_fetch_sub_explicit(&shard->shards->connections_n, 1,
-                                  memory_order_relaxed);
         free(c);
-        return;
+        return NULL;
     }
     c->poll.data = c;
     c->account = budget_account_new(shard->account->part);
@@ -101,6 +99,7 @@ void connection_open(struct shard *shard, int fd,
     if (c->state == NULL)
         connection_abort(c);
     set_events(c);
+    return c;
 }
 
 void connection_switch(struct connection *c,
@@ -137,9 +136,7 @@ static void destroy_connection(struct connection *c)
     list_remove(&c->link);
     /* Remove the descriptor from epoll before its number can be reused. */
     (void)uv_poll_stop(&c->poll);
-    (void)close(c->fd);
-    atomic_fetch_sub_explicit(&c->shard->shards->connections_n, 1,
-                              memory_order_relaxed);
+    shards_close_socket(c->shard->shards, c->fd, c->reserved);
     uv_close((uv_handle_t *)&c->poll, on_poll_closed);
     mem_trim_soon();
 }
@@ -178,8 +175,8 @@ bool connection_evict(struct shard *shard)
          i++, link = link->prev) {
         struct connection *c = container_of(link, struct connection, link);
 
-        if (c->aborted || c->finishing || c->protocol->is_idle == NULL ||
-            !c->protocol->is_idle(c->state))
+        if (c->reserved || c->aborted || c->finishing ||
+            c->protocol->is_idle == NULL || !c->protocol->is_idle(c->state))
             continue;
         if (c->protocol->drain != NULL)
             c->protocol->drain(c->state);

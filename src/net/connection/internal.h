@@ -113,6 +113,7 @@ struct connection {
     struct input_backlog backlog;
     uint64_t checked_bytes; /* read and written, at the last stall check */
     char *peer;
+    bool reserved;     /* counted in shards.reserved_n */
     bool dirty;        /* in shard.dirty: it wants output */
     bool paused;       /* by the protocol */
     bool blocked;      /* the socket's send buffer is full */
@@ -181,12 +182,18 @@ struct shards {
     unsigned n;
     atomic_uint next;
     atomic_size_t connections_n; /* accepted and not yet destroyed */
+    atomic_size_t reserved_n;    /* likewise, from shards_take_reserved */
     struct pool *handshakes;
     struct budget budget;
     struct budget_gauge gauges[BUDGET_KINDS];
     struct metric *refused;
     struct metric *stalled;
 };
+
+/* ---- shards.c ---- */
+
+/* Closes a socket that the shards have taken, and frees its place. */
+void shards_close_socket(struct shards *shards, int fd, bool reserved);
 
 /* ---- certificate_check.c ---- */
 
@@ -205,9 +212,11 @@ void shard_loop_close(struct shard *shard);
 
 /* ---- connection.c ---------------------------------------------------- */
 
-/* Creates a connection for the socket and starts reading. */
-void connection_open(struct shard *shard, int fd,
-                     const struct connection_protocol *protocol, void *arg);
+/* Creates a connection for the socket and starts reading. Returns NULL if it cannot poll the
+ * socket, which the caller must then close. */
+struct connection *connection_open(struct shard *shard, int fd,
+                                   const struct connection_protocol *protocol,
+                                   void *arg);
 /* Calls the protocol's `output` and writes to the socket. Returns true if more
  * output remains for the next loop iteration. */
 bool connection_flush(struct connection *connection);

@@ -17,6 +17,8 @@
 /* The most sockets above max_connections that may wait for their shard to evict an idle
  * connection. Each uses a file descriptor of the reserve for the member's own files. */
 #define ARRIVALS_OVER_LIMIT_MAX 32
+/* The most connections from shards_take_reserved. They use the same reserve. */
+#define RESERVED_CONNECTIONS_MAX 16
 
 /* Returns the number of CPUs, at most SHARDS_MAX. */
 static unsigned default_shards(void)
@@ -67,8 +69,10 @@ static double read_connections(void *arg)
 {
     struct shards *shards = arg;
 
-    return (double)atomic_load_explicit(&shards->connections_n,
-                                        memory_order_relaxed);
+    return (double)(atomic_load_explicit(&shards->connections_n,
+                                         memory_order_relaxed) +
+                    atomic_load_explicit(&shards->reserved_n,
+                                         memory_order_relaxed));
 }
 
 struct shards *shards_open(const struct shards_config *config)
@@ -164,7 +168,20 @@ struct arrival {
     const struct connection_protocol *protocol;
     void *arg;
     int fd;
+    bool reserved;
 };
+
+static atomic_size_t *socket_count(struct shards *shards, bool reserved)
+{
+    return reserved ? &shards->reserved_n : &shards->connections_n;
+}
+
+void shards_close_socket(struct shards *shards, int fd, bool reserved)
+{
+    (void)close(fd);
+    atomic_fetch_sub_explicit(socket_count(shards, reserved), 1,
+                              memory_order_relaxed);
+}
 
 /* Returns true if a new connection fits. At the limit, evicts an idle
  * connection: otherwise idle connections could keep all other clients out. */
@@ -183,14 +200,15 @@ static void take_arrival(struct loop_task *task)
 {
     struct arrival *arrival = container_of(task, struct arrival, task);
     struct shard *shard = arrival->shard;
+    struct connection *connection = NULL;
 
-    if (shard->draining || !has_connection_room(shard)) {
-        (void)close(arrival->fd);
-        atomic_fetch_sub_explicit(&shard->shards->connections_n, 1,
-                                  memory_order_relaxed);
-    } else {
-        connection_open(shard, arrival->fd, arrival->protocol, arrival->arg);
-    }
+    if (!shard->draining && (arrival->reserved || has_connection_room(shard)))
+        connection = connection_open(shard, arrival->fd, arrival->protocol,
+                                     arrival->arg);
+    if (connection != NULL)
+        connection->reserved = arrival->reserved;
+    else
+        shards_close_socket(shard->shards, arrival->fd, arrival->reserved);
     free(arrival);
 }
 
@@ -203,8 +221,15 @@ bool shards_are_full(const struct shards *shards)
                max + ARRIVALS_OVER_LIMIT_MAX;
 }
 
-void shards_take(struct shards *shards, int fd,
-                 const struct connection_protocol *protocol, void *arg)
+bool shards_have_reserve(const struct shards *shards)
+{
+    return atomic_load_explicit(&shards->reserved_n, memory_order_relaxed) <
+           RESERVED_CONNECTIONS_MAX;
+}
+
+static void post_arrival(struct shards *shards, int fd,
+                         const struct connection_protocol *protocol, void *arg,
+                         bool reserved)
 {
     unsigned turn =
         atomic_fetch_add_explicit(&shards->next, 1, memory_order_relaxed);
@@ -215,8 +240,22 @@ void shards_take(struct shards *shards, int fd,
     arrival->protocol = protocol;
     arrival->arg = arg;
     arrival->fd = fd;
+    arrival->reserved = reserved;
     /* The connection is counted now, so that sockets that still wait for their
      * shard count toward max_connections. */
-    atomic_fetch_add_explicit(&shards->connections_n, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(socket_count(shards, reserved), 1,
+                              memory_order_relaxed);
     shard_post(arrival->shard, &arrival->task);
+}
+
+void shards_take(struct shards *shards, int fd,
+                 const struct connection_protocol *protocol, void *arg)
+{
+    post_arrival(shards, fd, protocol, arg, false);
+}
+
+void shards_take_reserved(struct shards *shards, int fd,
+                          const struct connection_protocol *protocol, void *arg)
+{
+    post_arrival(shards, fd, protocol, arg, true);
 }
