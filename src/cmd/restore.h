@@ -34,8 +34,10 @@ struct restore_hook {
 /* What to restore, and for which member. All pointers are borrowed. */
 struct restore_request {
     const char *from; /* a path, or a backup's URL */
-    /* The WAL of a data directory that has none in member/wal; may be NULL. */
-    const char *from_wal_dir;
+    /* The host's own directories. If `from` is the store in the first, its WAL is in the
+     * second. host_wal_dir is NULL if there is no separate WAL directory. */
+    const char *host_data_dir;
+    const char *host_wal_dir;
     /* These have the meaning of the server's flags. The directories may be NULL. */
     const char *name;
     const char *initial_cluster;

@@ -222,8 +222,8 @@ int restore_build(struct host_restore *r, const char *source,
     char *members = mem_printf("%s=%s", host->name, url);
     struct restore_request request = {
         .from = source,
-        .from_wal_dir =
-            file_is_same(source, r->site->data_dir) ? r->wal_dir : NULL,
+        .host_data_dir = r->site->data_dir,
+        .host_wal_dir = r->wal_dir,
         .name = host->name,
         .initial_cluster = members,
         .initial_cluster_token = host->identity,

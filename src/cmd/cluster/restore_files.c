@@ -194,8 +194,8 @@ static void link_old_wal(const struct host_restore *r, const char *name)
 
     if (!file_exists(member.text) || !file_exists(old_wal.text))
         return;
-    /* An operator's link would now lead to the new cluster's WAL. */
-    if (file_is_same(link.text, r->wal_dir))
+    /* An operator's link would now lead to the new cluster's WAL or, if relative, nowhere. */
+    if (file_is_same(link.text, r->wal_dir) || access(link.text, F_OK) != 0)
         (void)unlink(link.text);
     /* A WAL that was moved elsewhere can leave an empty directory. */
     (void)rmdir(link.text);

@@ -6,6 +6,7 @@
 
 #include "chorad/alarm.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/file.h"
 #include "chorad/data_dir.h"
 #include "chorad/wal.h"
 
@@ -14,18 +15,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A member that has a separate WAL directory can have an empty member/wal. */
+/* A member that has a separate WAL directory can have an empty or outdated member/wal. */
 static int find_salvaged_wal(struct salvage *s, struct errmsg *msg)
 {
+    const struct restore_request *request = s->request;
     bool exists;
     int err;
 
-    if (s->request->from_wal_dir == NULL || s->db.wal_dir == NULL)
+    if (request->host_wal_dir == NULL || s->db.wal_dir == NULL ||
+        !file_is_same(s->db.file,
+                      data_path(request->host_data_dir, DATA_STORE_FILE).text))
         return 0;
-    err = wal_exists(s->db.wal_dir, &exists, msg);
-    if (err == 0 && !exists) {
+    err = wal_exists(request->host_wal_dir, &exists, msg);
+    if (err == 0 && exists) {
         free(s->db.wal_dir);
-        s->db.wal_dir = mem_strdup(s->request->from_wal_dir);
+        s->db.wal_dir = mem_strdup(request->host_wal_dir);
     }
     return err;
 }

@@ -10,6 +10,7 @@ import (
 )
 
 // crashedHost returns a stopped host whose last write is only in its separate WAL directory, and an earlier snapshot.
+// The directory older-wal has a copy of the WAL from before that write.
 func crashedHost(t *testing.T) (h *host, snapshot string) {
 	h = harness.NewManagedHost(t, "m1")
 	h.Run("init", "--name", "m1", "--wal-dir", filepath.Join(h.Dir, "wal"))
@@ -19,6 +20,7 @@ func crashedHost(t *testing.T) (h *host, snapshot string) {
 
 	store, older := filepath.Join(h.Dir, "data/member/kv"), filepath.Join(h.Dir, "older")
 	harness.Run(t, "cp", "-a", store, older).Expect(t, 0, "")
+	harness.Run(t, "cp", "-a", filepath.Join(h.Dir, "wal"), filepath.Join(h.Dir, "older-wal")).Expect(t, 0, "")
 	h.Restart()
 	put(h, "only-in-wal")
 	harness.ShutdownManaged(h)
@@ -37,17 +39,32 @@ func TestRestoreFromOwnDataReadsItsWALDirectory(t *testing.T) {
 	harness.RequireManaged(t, "only-in-wal", h)
 }
 
-// The old data and the old WAL are moved aside in different directories.
+// An operator who moves the WAL by copying it leaves an outdated one in member/wal.
+func TestRestoreFromOwnStoreIgnoresAnOutdatedWAL(t *testing.T) {
+	t.Parallel()
+	h, _ := crashedHost(t)
+	harness.Must(t, os.Rename(filepath.Join(h.Dir, "older-wal"), filepath.Join(h.Dir, "data/member/wal")))
+	restore(h, "--from", filepath.Join(h.Dir, "data/member/kv"), "--skip-hash-check")
+	harness.RequireManaged(t, "only-in-wal", h)
+}
+
+// The old data and the old WAL are moved aside in different directories. A link that the operator
+// has made would then lead to the new cluster's WAL, or nowhere.
 func TestReturnToOldDataWithWALDirectory(t *testing.T) {
 	t.Parallel()
-	h, snapshot := crashedHost(t)
-	// A link that the operator has made would lead to the new cluster's WAL after the restore.
-	harness.Must(t, os.Symlink(filepath.Join(h.Dir, "wal"), filepath.Join(h.Dir, "data/member/wal")))
-	harness.RequireText(t, h.Run("restore", "--from", snapshot), "To return to it")
-	old, err := filepath.Glob(filepath.Join(h.Dir, "data/before-restore-*"))
-	harness.Must(t, err)
-	restore(h, "--from", old[0], "--skip-hash-check")
-	harness.RequireManaged(t, "only-in-wal", h)
+	for _, kind := range []string{"absolute", "relative"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			h, snapshot := crashedHost(t)
+			target := map[string]string{"absolute": filepath.Join(h.Dir, "wal"), "relative": "../../wal"}[kind]
+			harness.Must(t, os.Symlink(target, filepath.Join(h.Dir, "data/member/wal")))
+			harness.RequireText(t, h.Run("restore", "--from", snapshot), "To return to it")
+			old, err := filepath.Glob(filepath.Join(h.Dir, "data/before-restore-*"))
+			harness.Must(t, err)
+			restore(h, "--from", old[0], "--skip-hash-check")
+			harness.RequireManaged(t, "only-in-wal", h)
+		})
+	}
 }
 
 func TestRestoreWithWALInsideTheData(t *testing.T) {
