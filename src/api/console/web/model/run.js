@@ -47,12 +47,13 @@ function selected({ values, json, rows }, path) {
  */
 function filtered(output, [name, ...values]) {
   const { rows, head } = output;
-  const not = values.slice(0, -1).includes("-v");
+  const not = values.includes("-v");
   if (name === "count" || (name === "wc" && values[0] === "-l")) return { rows: [[String(rows.length)]] };
   if (name === "head") return { head, rows: rows.slice(0, Number(values.at(-1)?.replace("-", "") ?? 10)) };
   if (name === "jq") return selected(output, toText(values.filter((value) => !value.startsWith("-")).at(-1) ?? ".") ?? "");
-  if (name !== "grep" || values.length === 0 || values.slice(0, -1).some((flag) => flag !== "-v" && flag !== "-F")) throw new Error(texts.query.filters);
-  const wanted = toText(values.at(-1) ?? "") ?? "";
+  const patterns = values.filter((value) => value !== "-v" && value !== "-F");
+  if (name !== "grep" || patterns.length !== 1) throw new Error(texts.query.filters);
+  const wanted = toText(patterns[0]) ?? "";
   return { head, rows: rows.filter((row) => rowText(row).includes(wanted) !== not) };
 }
 

@@ -7,11 +7,11 @@ const ESCAPES = { a: "\x07", b: "\b", e: "\x1b", f: "\f", n: "\n", t: "\t", r: "
 const ESCAPE = /(\\x[0-9a-fA-F]{1,2}|\\[0-7]{1,3}|\\u[0-9a-fA-F]{1,4}|\\U[0-9a-fA-F]{1,8}|\\.)/su;
 const INNER = String.raw`\$\((?:[^()'"]|'[^']*'|"[^"]*")*\)`;
 const PART = new RegExp(
-  String.raw`'([^']*)'|\$'((?:[^'\\]|\\.)*)'|"((?:${INNER}|(?!\$\()[^"\\]|\\.)*)"|(${INNER})|\\(.)|([ \t\n]+)|(\|)|([^ \t\n'"\\|$]+|\$[\w{]?)`,
+  String.raw`'([^']*)'|\$'((?:[^'\\]|\\.)*)'|"((?:${INNER}|(?!\$\()[^"\\]|\\.)*)"|(${INNER})|\\(.)|([ \t\n]+)|(\|)|([^ \t\n'"\\|$]+|\$[\w{@*#?$!-]?)`,
   "suy",
 );
 const IN_DOUBLE_QUOTES = new RegExp(String.raw`(${INNER}|\\["\\$\x60])`, "su");
-const OPERATOR = /<<<|[<>;&`()]|\$(?=[\w{])/g;
+const OPERATOR = /<<<|[<>;&`()]|\$(?=[\w{@*#?$!-])/g;
 
 /**
  * $'' of bash, and "" of Go.
