@@ -6,33 +6,12 @@
 
 #include "chorad/alarm.h"
 #include "chorad/base/clock.h"
-#include "chorad/base/file.h"
 #include "chorad/data_dir.h"
-#include "chorad/wal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-/* A member that has a separate WAL directory can have an empty or outdated member/wal. */
-static int find_salvaged_wal(struct salvage *s, struct errmsg *msg)
-{
-    const struct restore_request *request = s->request;
-    bool exists;
-    int err;
-
-    if (request->host_wal_dir == NULL || s->db.wal_dir == NULL ||
-        !file_is_same(s->db.file,
-                      data_path(request->host_data_dir, DATA_STORE_FILE).text))
-        return 0;
-    err = wal_exists(request->host_wal_dir, &exists, msg);
-    if (err == 0 && exists) {
-        free(s->db.wal_dir);
-        s->db.wal_dir = mem_strdup(request->host_wal_dir);
-    }
-    return err;
-}
 
 static int open_salvaged(void *arg, struct errmsg *msg)
 {
@@ -40,7 +19,7 @@ static int open_salvaged(void *arg, struct errmsg *msg)
     int err = database_open(&s->db, s->request->from, msg);
 
     if (err == 0)
-        err = find_salvaged_wal(s, msg);
+        err = salvage_find_wal(s, msg);
     if (err < 0 || s->request->skip_hash_check)
         return err;
     return err_set(

@@ -1,11 +1,15 @@
 /* Applies the WAL's entries that a salvaged database lacks, as far as they can be read. */
 #include "salvage.h"
 
+#include "chorad/base/file.h"
 #include "chorad/cluster.h"
+#include "chorad/data_dir.h"
 #include "chorad/identity.h"
 #include "chorad/replay.h"
+#include "chorad/wal.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 struct wal_salvage {
     struct salvage *s;
@@ -24,6 +28,40 @@ static int salvage_entry(struct wal_salvage *w, const struct raft_entry *entry)
     return replay_apply(w->replay, entry, w->msg);
 }
 
+enum kinship { KINSHIP_UNKNOWN, KINSHIP_RELATED, KINSHIP_UNRELATED };
+
+/* Compares the identity files of the store and of a WAL. */
+static enum kinship wal_kinship(const struct database *db, const char *wal_dir)
+{
+    struct identity of_store;
+    struct identity of_wal;
+
+    if (identity_read_file(db->kv_dir, 0, &of_store, NULL) != 0 ||
+        identity_read_file(wal_dir, 0, &of_wal, NULL) != 0 || of_store.n == 0)
+        return KINSHIP_UNKNOWN;
+    return identity_is_related(&of_wal, &of_store) ? KINSHIP_RELATED
+                                                   : KINSHIP_UNRELATED;
+}
+
+int salvage_find_wal(struct salvage *s, struct errmsg *msg)
+{
+    const struct restore_request *request = s->request;
+    bool exists;
+    int err;
+
+    if (request->host_wal_dir == NULL || s->db.wal_dir == NULL ||
+        !file_is_same(s->db.file,
+                      data_path(request->host_data_dir, DATA_STORE_FILE).text))
+        return 0;
+    err = wal_exists(request->host_wal_dir, &exists, msg);
+    if (err == 0 && exists &&
+        wal_kinship(&s->db, request->host_wal_dir) != KINSHIP_UNRELATED) {
+        free(s->db.wal_dir);
+        s->db.wal_dir = mem_strdup(request->host_wal_dir);
+    }
+    return err;
+}
+
 /* Returns whether the WAL belongs to this database. A matching term does not
  * prove that, because two clusters can have the same term at an index, and even
  * the same IDs. If either identity file is missing, as in chorad 0.1, the only
@@ -32,14 +70,10 @@ static int salvage_entry(struct wal_salvage *w, const struct raft_entry *entry)
 static bool is_own_wal(const struct wal_salvage *w,
                        const struct wal_contents *log)
 {
-    const struct database *db = &w->s->db;
-    struct identity of_store;
-    struct identity of_wal;
+    enum kinship kinship = wal_kinship(&w->s->db, w->s->db.wal_dir);
 
-    if (identity_read_file(db->kv_dir, 0, &of_store, NULL) == 0 &&
-        identity_read_file(db->wal_dir, 0, &of_wal, NULL) == 0 &&
-        of_store.n > 0)
-        return identity_is_related(&of_wal, &of_store);
+    if (kinship != KINSHIP_UNKNOWN)
+        return kinship == KINSHIP_RELATED;
     return log != NULL &&
            (w->s->index == 0 || cluster_find(replay_cluster(w->replay),
                                              log->metadata.node_id) != NULL);

@@ -67,6 +67,20 @@ func TestReturnToOldDataWithWALDirectory(t *testing.T) {
 	}
 }
 
+// The host's WAL directory has the new cluster's WAL, and member/wal leads to the old one.
+func TestRestoreFromOldDataThatWasMovedBack(t *testing.T) {
+	t.Parallel()
+	h, snapshot := crashedHost(t)
+	h.Run("restore", "--from", snapshot)
+	old, err := filepath.Glob(filepath.Join(h.Dir, "data/before-restore-*/member"))
+	harness.Must(t, err)
+	member := filepath.Join(h.Dir, "data/member")
+	harness.Must(t, os.RemoveAll(member))
+	harness.Must(t, os.Rename(old[0], member))
+	restore(h, "--from", filepath.Join(h.Dir, "data"), "--skip-hash-check")
+	harness.RequireManaged(t, "only-in-wal", h)
+}
+
 func TestRestoreWithWALInsideTheData(t *testing.T) {
 	t.Parallel()
 	h := harness.NewManagedHost(t, "m1")
