@@ -136,6 +136,7 @@ func TestQueryRefusesWhatItCannotDo(t *testing.T) {
 		{"get /a --order=up", "invalid value"},
 		{"get /a | grep -c a", "Supported pipes"},
 		{"get /a | grep -v", "Supported pipes"},
+		{"get /a | grep -c", "Supported pipes"},
 		{"watch /a | grep a", "neither pipes"},
 		{"put /a $(user passwd root)", "needs confirmation or input"},
 		{"lease keep-alive 1234", "lease not found"},

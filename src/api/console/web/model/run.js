@@ -52,7 +52,7 @@ function filtered(output, [name, ...values]) {
   if (name === "head") return { head, rows: rows.slice(0, Number(values.at(-1)?.replace("-", "") ?? 10)) };
   if (name === "jq") return selected(output, toText(values.filter((value) => !value.startsWith("-")).at(-1) ?? ".") ?? "");
   const patterns = values.filter((value) => value !== "-v" && value !== "-F");
-  if (name !== "grep" || patterns.length !== 1) throw new Error(texts.query.filters);
+  if (name !== "grep" || patterns.length !== 1 || patterns[0].startsWith("-")) throw new Error(texts.query.filters);
   const wanted = toText(patterns[0]) ?? "";
   return { head, rows: rows.filter((row) => rowText(row).includes(wanted) !== not) };
 }
