@@ -148,11 +148,14 @@ func TestOverloadWindowFollowsFreeMemory(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 4*harness.Patience())
 	defer cancel()
-	for err := range overloadPuts(ctx, []*grpc.ClientConn{conn}, 60, size) {
-		t.Fatal(err)
+	// The window stays wide if a slow client sends so few puts at a time that none waits for memory.
+	for bursts := 0; bursts < 5 && window.Load() > 64<<10; bursts++ {
+		for err := range overloadPuts(ctx, []*grpc.ClientConn{conn}, 60, size) {
+			t.Fatal(err)
+		}
 	}
 	if window.Load() > 64<<10 {
-		t.Fatal("the initial window after a burst is", window.Load())
+		t.Fatal("the initial window after five bursts is", window.Load())
 	}
 	overloadAwaitEmpty(t, s)
 }
