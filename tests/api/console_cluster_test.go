@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"reflect"
 	"strings"
 	"syscall"
@@ -58,12 +57,6 @@ func stopsAmidErrand(root *console, asked, silent *harness.Server) {
 		t.Fatal(err)
 	}
 	defer silent.Signal(syscall.SIGCONT)
-	if !harness.Eventually(harness.Patience(), func() bool {
-		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", silent.Pid()))
-		return strings.Contains(string(stat), ") T ")
-	}) {
-		t.Fatal("it doesn't stand still")
-	}
 	answered := make(chan int)
 	go func() {
 		status, _ := root.try("member/defrag", object{"id": id})

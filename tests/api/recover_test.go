@@ -245,9 +245,9 @@ func TestRecoverIsNotTakenDownByTheOldCluster(t *testing.T) {
 	}
 	// With the other follower paused, a commit proves that kept has synced its WAL.
 	// putDurably would also flush the store, which leaves nothing to replay.
-	harness.Must(t, syscall.Kill(paused.Pid(), syscall.SIGSTOP))
+	harness.Must(t, paused.Signal(syscall.SIGSTOP))
 	putOnce(t, kept, "synced")
-	harness.Must(t, syscall.Kill(paused.Pid(), syscall.SIGCONT))
+	harness.Must(t, paused.Signal(syscall.SIGCONT))
 	kept.Kill()
 	client = httpClient(t, old)
 	var err error
@@ -263,7 +263,7 @@ func TestRecoverIsNotTakenDownByTheOldCluster(t *testing.T) {
 	// A serving quorum would cancel the recovery, so it is suspended until the plan has acted.
 	signalOld := func(signal syscall.Signal) {
 		for _, s := range cluster.Others(kept) {
-			harness.Must(t, syscall.Kill(s.Pid(), signal))
+			harness.Must(t, s.Signal(signal))
 		}
 	}
 	signalOld(syscall.SIGSTOP)

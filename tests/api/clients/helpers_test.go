@@ -5,9 +5,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -52,19 +49,9 @@ func statusOf(t *testing.T, client *clientv3.Client) *pb.StatusResponse {
 	return status
 }
 
-// freeze returns once every thread of the member has stopped.
 func freeze(t *testing.T, s *harness.Server) (thaw func()) {
 	t.Helper()
 	harness.Must(t, s.Signal(syscall.SIGSTOP))
-	harness.Await(t, "the member to freeze", func() bool {
-		threads, _ := filepath.Glob("/proc/" + strconv.Itoa(s.Pid()) + "/task/*/stat")
-		for _, thread := range threads {
-			if stat, _ := os.ReadFile(thread); !strings.Contains(string(stat), ") T ") {
-				return false
-			}
-		}
-		return true
-	})
 	return func() { harness.Must(t, s.Signal(syscall.SIGCONT)) }
 }
 

@@ -288,13 +288,6 @@ func (s *Server) Pid() int {
 	return s.cmd.Process.Pid
 }
 
-// Signal sends a signal to the running process.
-func (s *Server) Signal(sig os.Signal) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.cmd.Process.Signal(sig)
-}
-
 // Kill ends the process with SIGKILL and waits for it; no-op when it is gone.
 func (s *Server) Kill() {
 	if s.Pid() == 0 || !s.Alive() {

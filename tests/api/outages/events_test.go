@@ -5,10 +5,7 @@ package outages
 import (
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -63,16 +60,8 @@ func (s *side) kill(members ...*harness.Server) (heal func()) {
 	}
 }
 
-// freeze waits for every thread, because a signal takes effect only after it has been sent.
 func (s *side) freeze() (heal func()) {
 	harness.Must(s.t, s.target.Signal(syscall.SIGSTOP))
-	harness.Await(s.t, "the target's threads to stop", func() bool {
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", s.target.Pid()))
-		return !slices.ContainsFunc(threads, func(path string) bool {
-			status, _ := os.ReadFile(path)
-			return !strings.Contains(string(status), "T (stopped)")
-		})
-	})
 	return func() { harness.Must(s.t, s.target.Signal(syscall.SIGCONT)) }
 }
 

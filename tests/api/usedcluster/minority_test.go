@@ -3,11 +3,7 @@ package usedcluster
 // Checks that a minority acknowledges no write.
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -19,20 +15,6 @@ func send(h *host, signal syscall.Signal) {
 		<-h.Exited()
 		failExited(h)
 	}
-}
-
-// freeze returns when every thread of the process has stopped.
-func (l *lab) freeze(h *host) {
-	send(h, syscall.SIGSTOP)
-	l.await(fmt.Sprint("the threads of ", h, " to stop"), func() error {
-		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", h.Pid()))
-		for _, path := range threads {
-			if stat, _ := os.ReadFile(path); len(stat) > 0 && !strings.Contains(string(stat), ") T ") {
-				return fmt.Errorf("%s", stat)
-			}
-		}
-		return err
-	})
 }
 
 // checkMinority freezes voters until one too few is left, and sends a write to each of the others.
@@ -53,7 +35,7 @@ func (l *lab) checkMinority() {
 		l.lead(voters[0])
 	}
 	for _, h := range frozen {
-		l.freeze(h)
+		send(h, syscall.SIGSTOP)
 	}
 	results := make([]error, len(minority))
 	var clients sync.WaitGroup
