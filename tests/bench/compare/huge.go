@@ -93,11 +93,15 @@ func (h huge) restarts(ctx context.Context, c column, s *server) error {
 		return err
 	}
 	s.kill()
+	began := time.Now()
 	starting, cancel := context.WithTimeout(ctx, hugeStartLimit)
 	defer cancel()
 	took, err := s.start(starting)
+	if err != nil && ctx.Err() == nil && time.Since(began) >= hugeStartLimit {
+		return fmt.Errorf("the startup after `kill -9` did not finish within %.0f minutes", hugeStartLimit.Minutes())
+	}
 	if err != nil {
-		return fmt.Errorf("start after kill -9, limited to %v: %w", hugeStartLimit, err)
+		return fmt.Errorf("the startup after `kill -9`: %w", err)
 	}
 	c.check("crash", took < 10*time.Second, "%.2f s", took.Seconds())
 	for _, step := range h.cacheSteps(ctx, c, s) {
