@@ -16,16 +16,21 @@ import (
 // storedPort is the first port in a fixture's URLs. harness.FreePorts returns only higher ones.
 const storedPort = 7379
 
-// forEachStoredRelease runs a test for each release that has a folder of fixtures, or only for
-// the one whose fixtures are being written.
+// forEachStoredRelease runs a test for each release that has a folder of fixtures.
 func forEachStoredRelease(t *testing.T, test func(t *testing.T, commit string)) {
+	forEachRelease(t, func(r release) bool { return r.folder }, test)
+}
+
+// forEachRelease runs a test for each release that has its fixture, or only for the one whose
+// fixtures are being written.
+func forEachRelease(t *testing.T, hasFixture func(release) bool, test func(t *testing.T, commit string)) {
 	t.Parallel()
 	if *writeReleaseFlag != "" {
 		test(t, *writeReleaseFlag)
 		return
 	}
 	for _, release := range releases {
-		if release.folder {
+		if hasFixture(release) {
 			runParallel(t, release.commit, func(t *testing.T) { test(t, release.commit) })
 		}
 	}

@@ -74,12 +74,16 @@ func useBinary(h *harness.ManagedHost, program string) {
 	h.Command = fmt.Sprintf("set -a; . '%s/chorad.env' && exec '%s'", h.Dir, program)
 }
 
-// writeStoredHosts leaves two voters, a host m3 that has joined but never started, and open
-// invitations for m4 and m5.
-func writeStoredHosts(t *testing.T, fixture, old string) {
+func requireNeutralHostname(t *testing.T) {
 	if name, _ := os.Hostname(); name != "localhost" {
 		t.Fatal("the certificates would contain this machine's name; use testdata/releases/make")
 	}
+}
+
+// writeStoredHosts leaves two voters, a host m3 that has joined but never started, and open
+// invitations for m4 and m5.
+func writeStoredHosts(t *testing.T, fixture, old string) {
+	requireNeutralHostname(t)
 	all := newStoredHosts(t, fixture, old)
 	all.setTime(storedHostsTime)
 	m1, m2, m3 := all.hosts[0], all.hosts[1], all.hosts[2]

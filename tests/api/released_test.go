@@ -23,17 +23,20 @@ var writeReleaseFlag = flag.String("write-release", "",
 // newestRelease is the only release that is built outside the release tier.
 const newestRelease = "138db0a8"
 
+type release struct {
+	commit       string
+	checkpoint   bool // it writes index checkpoints
+	folder       bool // testdata/releases/COMMIT has its clusters, backups and managed hosts
+	applications bool // that folder also has its applications
+}
+
 // releases are the released commits that have a fixture, oldest first.
-var releases = []struct {
-	commit     string
-	checkpoint bool // it writes index checkpoints
-	folder     bool // testdata/releases/COMMIT has its clusters, backups and managed hosts
-}{
-	{"79bf2fb", false, false},
-	{"36d8719", true, false},
-	{"27240440", true, false},
-	{"1726597b", true, true},
-	{"138db0a8", true, true},
+var releases = []release{
+	{"79bf2fb", false, false, false},
+	{"36d8719", true, false, false},
+	{"27240440", true, false, false},
+	{"1726597b", true, true, false},
+	{"138db0a8", true, true, false},
 }
 
 var releaseBuild sync.Mutex
