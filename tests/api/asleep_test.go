@@ -36,9 +36,9 @@ func TestAsleep(t *testing.T) {
 	go func() { loaded <- book.Load(ctx, cluster.Endpoints()...) }()
 	for range 2 {
 		time.Sleep(700 * time.Millisecond)
-		signalAll(t, cluster, syscall.SIGSTOP)
+		harness.Must(t, harness.SignalAll(syscall.SIGSTOP, cluster.Members...))
 		time.Sleep(1500 * time.Millisecond)
-		signalAll(t, cluster, syscall.SIGCONT)
+		harness.Must(t, harness.SignalAll(syscall.SIGCONT, cluster.Members...))
 	}
 	time.Sleep(700 * time.Millisecond)
 	stop()
@@ -56,15 +56,6 @@ func TestAsleep(t *testing.T) {
 	for _, s := range cluster.Members {
 		if err := book.Verify(s.Endpoint); err != nil {
 			t.Errorf("at %s: %v", s.Name, err)
-		}
-	}
-}
-
-func signalAll(t *testing.T, cluster *harness.Cluster, what syscall.Signal) {
-	t.Helper()
-	for _, s := range cluster.Members {
-		if err := s.Signal(what); err != nil {
-			t.Fatal(err)
 		}
 	}
 }

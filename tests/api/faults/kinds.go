@@ -5,6 +5,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"chorad.tests/api/harness"
 )
 
 // faults are all there are.
@@ -185,9 +187,11 @@ func kill(r *round, victims ...*member) (struck, error) {
 
 // pause lets members stand still, with all connections open.
 func pause(r *round, victims ...*member) (struck, error) {
-	err := each(victims, func(m *member) error {
-		return m.Signal(syscall.SIGSTOP)
-	})
+	var servers []*harness.Server
+	for _, m := range victims {
+		servers = append(servers, m.Server)
+	}
+	err := harness.SignalAll(syscall.SIGSTOP, servers...)
 	return struck{left: r.rest(victims), lift: func() error {
 		return each(victims, func(m *member) error {
 			return m.Signal(syscall.SIGCONT)

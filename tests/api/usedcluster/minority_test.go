@@ -3,6 +3,8 @@ package usedcluster
 // Checks that a minority acknowledges no write.
 
 import (
+	"errors"
+	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -11,9 +13,11 @@ import (
 )
 
 func send(h *host, signal syscall.Signal) {
-	if h.Signal(signal) != nil {
+	if err := h.Signal(signal); errors.Is(err, os.ErrProcessDone) {
 		<-h.Exited()
 		failExited(h)
+	} else if err != nil {
+		fail("%v", err)
 	}
 }
 
