@@ -1,7 +1,7 @@
 package api
 
-// What a release has stored about applications: their credentials, revocations, limits, logins
-// and audit lines.
+// Checks that this build reads the credentials, revocations, limits, logins and audit log that a
+// release has stored.
 
 import (
 	"crypto/tls"

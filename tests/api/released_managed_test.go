@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -143,6 +144,52 @@ func TestReleasedHosts(t *testing.T) {
 		}
 		harness.RequireManaged(t, "kept", m1, m2, m3, m4)
 		m5.Fails("has expired", "join", "--token-file", all.tokenFile("m5"))
+	})
+}
+
+// writeStoredRestore leaves m1 with restored data that it has never started on, and m2 with the
+// data from before the restore.
+func writeStoredRestore(t *testing.T, fixture, old string) {
+	requireNeutralHostname(t)
+	all := newStoredHosts(t, fixture, old)
+	all.setTime(storedHostsTime)
+	m1, m2 := all.hosts[0], all.hosts[1]
+	m1.Run("init", "--name", "m1")
+	m1.FinishSetup()
+	m2.Run("join", m1.Invite("m2"))
+	m2.FinishSetup()
+	client, snapshot := m1.Client(m1), filepath.Join(harness.TempDir(t), "snapshot.db")
+	harness.Must(t, harness.ManagedPut(client, "kept"))
+	harness.RequireManaged(t, "kept", m1, m2)
+	stream := succeeds(client.SnapshotWithVersion(timeout(t))).Snapshot
+	harness.WriteFile(t, snapshot, string(succeeds(io.ReadAll(stream))), 0o600)
+	harness.Must(t, harness.ManagedPut(client, "discarded"))
+	harness.ShutdownManaged(m2, m1)
+	m1.Run("restore", "--from", snapshot)
+	all.replaceInSettings(all.dir, storedHostsDir)
+	packFixture(t, fixture, all.dir)
+}
+
+// TestReleasedRestore finishes a restore that a release has begun.
+func TestReleasedRestore(t *testing.T) {
+	forEachRelease(t, func(r release) bool { return r.markers }, func(t *testing.T, commit string) {
+		fixture := commit + "/restored"
+		if *writeReleaseFlag != "" {
+			writeStoredRestore(t, fixture, releasedBinary(t, commit))
+			return
+		}
+		all := newStoredHosts(t, fixture, harness.Chorad(t))
+		unpackFixture(t, fixture, all.dir)
+		all.replaceInSettings(storedHostsDir, all.dir)
+		all.setTime(storedHostsTime.Add(time.Hour))
+		m1, m2 := all.hosts[0], all.hosts[1]
+		m1.FinishSetup()
+		m2.Run("restore", "--join", m1.Port(0))
+		m2.FinishSetup()
+		harness.RequireManaged(t, "kept", m1, m2)
+		if succeeds(m2.Client(m2).Get(timeout(t), "discarded")).Count != 0 {
+			t.Error("m2 serves a key that is newer than the snapshot")
+		}
 	})
 }
 

@@ -164,9 +164,9 @@ func applyRecoveryPlan(t *testing.T, cluster *harness.Cluster, s *harness.Server
 
 // completeRecovery recovers `s`, and lets the first member learn that this has removed it.
 func completeRecovery(t *testing.T, cluster *harness.Cluster, s *harness.Server) {
-	// A member records its removal only from a history that has an ID.
+	// A member records its removal only after it has saved a timeline ID.
 	removed := cluster.Members[0]
-	awaitCondition(t, removed, "it has saved a history ID", func() bool {
+	awaitCondition(t, removed, "it has saved a timeline ID", func() bool {
 		identity := succeeds(os.ReadFile(filepath.Join(removed.DataDir, "member/wal/identity")))
 		return !bytes.Contains(identity, []byte(" history=0 "))
 	})

@@ -27,16 +27,17 @@ type release struct {
 	commit       string
 	checkpoint   bool // it writes index checkpoints
 	folder       bool // testdata/releases/COMMIT has its clusters, backups and managed hosts
+	markers      bool // that folder also has an import and a restore
 	applications bool // that folder also has its applications
 }
 
 // releases are the released commits that have a fixture, oldest first.
 var releases = []release{
-	{"79bf2fb", false, false, false},
-	{"36d8719", true, false, false},
-	{"27240440", true, false, false},
-	{"1726597b", true, true, false},
-	{"138db0a8", true, true, false},
+	{commit: "79bf2fb"},
+	{commit: "36d8719", checkpoint: true},
+	{commit: "27240440", checkpoint: true},
+	{commit: "1726597b", checkpoint: true, folder: true},
+	{commit: "138db0a8", checkpoint: true, folder: true, markers: true},
 }
 
 var releaseBuild sync.Mutex
