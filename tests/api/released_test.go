@@ -21,7 +21,7 @@ var writeReleaseFlag = flag.String("write-release", "",
 	"commit whose fixtures the tests write, see testdata/releases/make")
 
 // newestRelease is the only release that is built outside the release tier.
-const newestRelease = "138db0a8"
+const newestRelease = "811505be"
 
 type release struct {
 	commit       string
@@ -38,6 +38,7 @@ var releases = []release{
 	{commit: "27240440", checkpoint: true},
 	{commit: "1726597b", checkpoint: true, folder: true},
 	{commit: "138db0a8", checkpoint: true, folder: true, markers: true},
+	{commit: "811505be", checkpoint: true, folder: true, markers: true, applications: true},
 }
 
 var releaseBuild sync.Mutex
@@ -128,10 +129,12 @@ func TestReleasedCluster(t *testing.T) {
 	// Without the git history, the whole test is skipped.
 	newest := releasedBinary(t, newestRelease)
 	runParallel(t, newestRelease, func(t *testing.T) { testAllWithRelease(t, newest) })
-	runParallel(t, "1726597b", func(t *testing.T) {
-		harness.ReleaseOnly(t)
-		testAllWithRelease(t, releasedBinary(t, "1726597b"))
-	})
+	for _, commit := range []string{"138db0a8", "1726597b"} {
+		runParallel(t, commit, func(t *testing.T) {
+			harness.ReleaseOnly(t)
+			testAllWithRelease(t, releasedBinary(t, commit))
+		})
+	}
 	// This release has no lease countdowns or managed hosts.
 	runParallel(t, "27240440", func(t *testing.T) {
 		harness.ReleaseOnly(t)
