@@ -66,11 +66,8 @@ func (all *storedHosts) expectAs(folder, token, path string, request object, wan
 // writeStoredApplications leaves the application "shop" with a limit, a login and a deleted key.
 // The folder "leaked" has its revoked certificate. A rotation of the CAs has started.
 func writeStoredApplications(t *testing.T, fixture, old string) {
-	requireNeutralHostname(t)
 	all, m1 := newStoredApplications(t, fixture, old)
-	all.setTime(storedHostsTime)
-	m1.Run("init", "--name", "m1")
-	m1.FinishSetup()
+	all.initFirst()
 	runAsAdmin(m1, "app", "add", "shop", "--dir", m1.Dir, "--out", all.dir+"/leaked",
 		"--gateway", "--prefix", "/shop/", "--limit", "10kB").Expect(t, 0, "")
 	runAsAdmin(m1, "app", "revoke", "shop", "--dir", m1.Dir).Expect(t, 0, "")
@@ -86,8 +83,7 @@ func writeStoredApplications(t *testing.T, fixture, old string) {
 
 	m1.Run("rotate-ca", "start")
 	harness.ShutdownManaged(m1)
-	all.replaceInSettings(all.dir, storedHostsDir)
-	packFixture(t, fixture, all.dir)
+	all.pack()
 }
 
 func TestReleasedApplications(t *testing.T) {
@@ -98,8 +94,7 @@ func TestReleasedApplications(t *testing.T) {
 			return
 		}
 		all, m1 := newStoredApplications(t, fixture, harness.Chorad(t))
-		unpackFixture(t, fixture, all.dir)
-		all.replaceInSettings(storedHostsDir, all.dir)
+		all.unpack()
 		all.setTime(storedHostsTime.Add(time.Hour))
 		m1.Launch()
 		harness.Await(t, "the member to accept a write", func() bool {

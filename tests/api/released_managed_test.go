@@ -27,10 +27,11 @@ var storedHostsTime = time.Date(2010, 1, 1, 0, 0, 0, 0, time.UTC)
 const storedHostsDir = "@DIR@"
 
 type storedHosts struct {
-	t     *testing.T
-	dir   string
-	clock string // the directory of libfaultclock and its file
-	hosts []*harness.ManagedHost
+	t       *testing.T
+	fixture string
+	dir     string
+	clock   string // the directory of libfaultclock and its file
+	hosts   []*harness.ManagedHost
 }
 
 // newStoredHosts returns the hosts m1 to m5, which have no files yet.
@@ -38,7 +39,7 @@ func newStoredHosts(t *testing.T, fixture, program string) *storedHosts {
 	if harness.Sanitized() {
 		t.Skip("a sanitizer's runtime has to be loaded first")
 	}
-	all := &storedHosts{t: t, dir: harness.TempDir(t), clock: harness.TempDir(t)}
+	all := &storedHosts{t: t, fixture: fixture, dir: harness.TempDir(t), clock: harness.TempDir(t)}
 	mustRun(t, "cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", all.clock+"/clock.so",
 		harness.Root()+"/tests/faults/faultclock.c", "-ldl")
 	for i := 1; i <= 5; i++ {
@@ -75,21 +76,32 @@ func useBinary(h *harness.ManagedHost, program string) {
 	h.Command = fmt.Sprintf("set -a; . '%s/chorad.env' && exec '%s'", h.Dir, program)
 }
 
-func requireNeutralHostname(t *testing.T) {
+// initFirst starts a fixture's cluster on m1.
+func (all *storedHosts) initFirst() {
 	if name, _ := os.Hostname(); name != "localhost" {
-		t.Fatal("the certificates would contain this machine's name; use testdata/releases/make")
+		all.t.Fatal("the certificates would contain this machine's name; use testdata/releases/make")
 	}
+	all.setTime(storedHostsTime)
+	all.hosts[0].Run("init", "--name", "m1")
+	all.hosts[0].FinishSetup()
+}
+
+func (all *storedHosts) pack() {
+	all.replaceInSettings(all.dir, storedHostsDir)
+	packFixture(all.t, all.fixture, all.dir)
+}
+
+func (all *storedHosts) unpack() {
+	unpackFixture(all.t, all.fixture, all.dir)
+	all.replaceInSettings(storedHostsDir, all.dir)
 }
 
 // writeStoredHosts leaves two voters, a host m3 that has joined but never started, and open
 // invitations for m4 and m5.
 func writeStoredHosts(t *testing.T, fixture, old string) {
-	requireNeutralHostname(t)
 	all := newStoredHosts(t, fixture, old)
-	all.setTime(storedHostsTime)
+	all.initFirst()
 	m1, m2, m3 := all.hosts[0], all.hosts[1], all.hosts[2]
-	m1.Run("init", "--name", "m1")
-	m1.FinishSetup()
 	for _, h := range all.hosts[1:] {
 		harness.WriteFile(t, all.tokenFile(h.Name), m1.Invite(h.Name, "--ttl", "24h"), 0o600)
 	}
@@ -100,8 +112,7 @@ func writeStoredHosts(t *testing.T, fixture, old string) {
 	m3.Run("join", "--token-file", all.tokenFile("m3"))
 	m1.Member.Kill()
 	m2.Member.Kill()
-	all.replaceInSettings(all.dir, storedHostsDir)
-	packFixture(t, fixture, all.dir)
+	all.pack()
 }
 
 // TestReleasedHosts checks a release's settings, CAs, certificates, invitations and tokens, ten
@@ -115,8 +126,7 @@ func TestReleasedHosts(t *testing.T) {
 			return
 		}
 		all := newStoredHosts(t, fixture, harness.Chorad(t))
-		unpackFixture(t, fixture, all.dir)
-		all.replaceInSettings(storedHostsDir, all.dir)
+		all.unpack()
 		m1, m2, m3, m4, m5 := all.hosts[0], all.hosts[1], all.hosts[2], all.hosts[3], all.hosts[4]
 		issued := m1.Read("peer.pem")
 
@@ -150,12 +160,9 @@ func TestReleasedHosts(t *testing.T) {
 // writeStoredRestore leaves m1 with restored data that it has never started on, and m2 with the
 // data from before the restore.
 func writeStoredRestore(t *testing.T, fixture, old string) {
-	requireNeutralHostname(t)
 	all := newStoredHosts(t, fixture, old)
-	all.setTime(storedHostsTime)
+	all.initFirst()
 	m1, m2 := all.hosts[0], all.hosts[1]
-	m1.Run("init", "--name", "m1")
-	m1.FinishSetup()
 	m2.Run("join", m1.Invite("m2"))
 	m2.FinishSetup()
 	client, snapshot := m1.Client(m1), filepath.Join(harness.TempDir(t), "snapshot.db")
@@ -166,8 +173,7 @@ func writeStoredRestore(t *testing.T, fixture, old string) {
 	harness.Must(t, harness.ManagedPut(client, "discarded"))
 	harness.ShutdownManaged(m2, m1)
 	m1.Run("restore", "--from", snapshot)
-	all.replaceInSettings(all.dir, storedHostsDir)
-	packFixture(t, fixture, all.dir)
+	all.pack()
 }
 
 // TestReleasedRestore finishes a restore that a release has begun.
@@ -179,8 +185,7 @@ func TestReleasedRestore(t *testing.T) {
 			return
 		}
 		all := newStoredHosts(t, fixture, harness.Chorad(t))
-		unpackFixture(t, fixture, all.dir)
-		all.replaceInSettings(storedHostsDir, all.dir)
+		all.unpack()
 		all.setTime(storedHostsTime.Add(time.Hour))
 		m1, m2 := all.hosts[0], all.hosts[1]
 		m1.FinishSetup()
