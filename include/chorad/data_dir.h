@@ -29,17 +29,25 @@
  *     wal-dir              names the --wal-dir that the restore is writing
  *   rejoin.pending         a rejoin that no peer knows of yet
  *   lost/member/           the data that the latest rejoin moved aside
+ *   before-restore-TIME/   the data that `cluster restore` moved aside
+ *     incomplete           some of that data is still in its old place
  *   audit/                 the usual --audit-log; a restore or a rejoin leaves it in place
  *   fixtures/              the certificates of --auto-tls and --peer-auto-tls
  *   README.chorad          written by an import
  *
- * A separate --wal-dir holds the segments, the identity file and a lost/ of its own. */
+ * A separate --wal-dir holds the segments, the identity file and a lost/ of its own.
+ *
+ * The *parts* are member, kv, wal and snap. A part is *pinned* if it is a symbolic link or
+ * a mount point. A pinned part is never renamed or removed, and its files stay on its file
+ * system: it holds its own lost/ and before-restore-TIME/, and a pinned kv also holds kv.new
+ * and the other kv.* directories. */
 #ifndef CHORAD_DATA_DIR_H
 #define CHORAD_DATA_DIR_H
 
 #include "chorad/base/err.h"
 
 #include <limits.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Names that occur in more than one directory. */
@@ -48,15 +56,17 @@
 #define DATA_NAME_LOST "lost"
 #define DATA_NAME_RESTORED "restored"
 #define DATA_NAME_SOURCE_TERM "source-term"
+#define DATA_NAME_INCOMPLETE "incomplete"
+#define DATA_OLD_PREFIX "before-restore-"
 
-/* Paths relative to the data directory. snapshotter_install_dir builds kv.new. */
+/* An fnmatch pattern (FNM_EXTMATCH) for a WAL's files. */
+#define DATA_WAL_ENTRIES "@(*.wal*|*.tmp|" DATA_NAME_IDENTITY ")"
+
+/* Paths relative to the data directory. data_store_beside builds the kv.* paths. */
 #define DATA_MEMBER "member"
 #define DATA_STORE "member/" DATA_NAME_STORE
 #define DATA_STORE_FILE DATA_STORE "/data.mdb"
 #define DATA_STORE_DAMAGED DATA_STORE ".damaged"
-#define DATA_STORE_TMP DATA_STORE ".tmp"
-#define DATA_STORE_OLD DATA_STORE ".old"
-#define DATA_STORE_STALE DATA_STORE ".stale"
 #define DATA_WAL "member/wal"
 #define DATA_SNAP "member/snap"
 #define DATA_SNAP_README DATA_SNAP "/README"
@@ -106,5 +116,102 @@ uint64_t data_read_number(const char *path);
  * leaves changes that a power failure can still undo, so the next one calls this before it
  * relies on any. Opening the WAL syncs the WAL. */
 int data_dir_sync(const char *data_dir, struct errmsg *msg);
+
+/* ---- links and mount points ---- */
+
+enum data_part {
+    DATA_PART_MEMBER,
+    DATA_PART_STORE,
+    DATA_PART_WAL,
+    DATA_PART_SNAP,
+    DATA_PARTS
+};
+
+struct data_layout {
+    const char *data_dir; /* borrowed */
+    bool is_pinned[DATA_PARTS];
+    bool is_split; /* any part is pinned */
+};
+
+/* Decides what the parts are. Fails with ERR_NOTFOUND if the data directory, a part or
+ * `wal_dir` (NULL or empty: none) is a link that leads nowhere, because its volume may be
+ * missing. A link member/wal that does not lead to `wal_dir` is unused, and is not pinned. */
+int data_layout_read(const char *data_dir, const char *wal_dir,
+                     struct data_layout *layout, struct errmsg *msg);
+
+/* For every reader of a data directory, or of the old data in one. Fails as data_layout_read
+ * does, and with ERR_BUSY if an interrupted restore has moved only some of the data. */
+int data_layout_check(const char *data_dir, const char *wal_dir,
+                      struct errmsg *msg);
+
+/* For those that replace data.mdb. ERR_UNSUPPORTED if that file is a link or a mount point. */
+int data_layout_check_store_file(const char *data_dir, struct errmsg *msg);
+
+/* ---- replacing the store ---- */
+
+/* The directory "kv<suffix>" for another store, on the file system of `kv_dir`. */
+struct data_path data_store_beside(const char *kv_dir, const char *suffix);
+
+/* A pinned directory always exists, so it counts as a store only if it has data.mdb. */
+int data_store_exists(const char *kv_dir, bool *exists, struct errmsg *msg);
+
+/* Durably move the store to or from a path of data_store_beside. After a crash,
+ * data_store_exists tells whether the move has happened. Without a store, the first only
+ * moves the files that such a crash has left. The second needs a `kv_dir` without a store. */
+int data_store_move_out(const char *kv_dir, const char *to, struct errmsg *msg);
+int data_store_move_in(const char *from, const char *kv_dir,
+                       struct errmsg *msg);
+
+/* ---- replacing all of a member's data ---- */
+
+/* Renames a file, or copies and removes it if `to` is on another file system. Syncs the
+ * directory of `to`. After a crash both files may exist. */
+int data_move_file(const char *from, const char *to, struct errmsg *msg);
+
+/* Durably moves the entries that match the FNM_EXTMATCH `pattern`, in the order of their
+ * names. Creates `to` only if there are any. A missing `from` has none. */
+int data_move_entries(const char *from, const char *to, const char *pattern,
+                      struct errmsg *msg);
+
+/* Moves the member's data so that <data directory>/<name> reads like a data directory, with
+ * absolute links to <part>/<name> for the pinned parts. One rename does that, unless the layout
+ * is split. The files then move one by one, data.mdb before the WAL, and the directories stay.
+ * The caller must record that a move has begun; another call continues it. */
+int data_member_move_aside(const struct data_layout *layout, const char *name,
+                           struct errmsg *msg);
+
+/* Returns <part>/<name> for a pinned part. */
+struct data_path data_member_aside_path(const struct data_layout *layout,
+                                        enum data_part part, const char *name);
+
+/* Removes what data_member_move_aside has moved to `name`. */
+int data_member_remove_aside(const struct data_layout *layout, const char *name,
+                             struct errmsg *msg);
+
+/* Durably removes the store or the snapshots: the files of a pinned part, or else its
+ * directory. */
+int data_member_clear(const struct data_layout *layout, enum data_part part,
+                      struct errmsg *msg);
+
+/* Moves the data of the data directory `from` in, after data_member_move_aside. data.mdb
+ * comes last. data_member_check_space fails with ERR_NOSPC if its copy would not fit. */
+int data_member_move_in(const char *from, const char *data_dir,
+                        struct errmsg *msg);
+int data_member_check_space(const struct data_layout *layout, const char *from,
+                            struct errmsg *msg);
+
+/* ---- the data from before a restore ---- */
+
+/* Calls `visit` with each before-restore-TIME name in the directory, oldest first, until a
+ * call fails. */
+int data_old_visit(const char *data_dir,
+                   int (*visit)(void *arg, const char *name), void *arg);
+
+/* Returns the paths of those that hold data, separated by commas, or NULL if there are none.
+ * The caller frees it. */
+char *data_old_list(const char *data_dir);
+
+/* Adds those paths to the message, if there are any. Returns `err`. */
+int data_old_mention(const char *data_dir, int err, struct errmsg *msg);
 
 #endif

@@ -18,8 +18,6 @@
 
 #define FORMER_PEERS_FILE "former-peers"
 #define FORMER_PEERS_CHECK "restore-check"
-/* Begins the name of the directory that keeps a member's old data. */
-#define RESTORE_OLD_PREFIX "before-restore-"
 /* The member's exit status after a failed check. The systemd unit does not restart it. */
 #define RESTORE_REFUSED_STATUS 78
 

@@ -7,6 +7,7 @@
 #include "chorad/json.h"
 #include "chorad/managed.h"
 #include "chorad/peer.h"
+#include "cmd/former_peers.h"
 #include "cmd/host.h"
 #include "discover_dns.h"
 #include "discover_service.h"
@@ -336,6 +337,24 @@ static int read_initial(const struct config *config,
     return err < 0 ? err : add_members(config, start, msg);
 }
 
+/* A restore empties the peers file before it moves the data, also with --join. */
+static int refuse_without_peers(const struct config *config, struct errmsg *msg)
+{
+    if (managed_file_exists(config->cluster_dir, FORMER_PEERS_FILE) ||
+        managed_file_exists(config->cluster_dir, FORMER_PEERS_CHECK))
+        return err_set(msg, ERR_INVALID,
+                       "%s holds no data after \"chorad cluster restore\". If "
+                       "that command was interrupted, run it again; otherwise "
+                       "mount the volume",
+                       config->data_dir);
+    return err_set(msg, ERR_INVALID,
+                   "this host ran the cluster's only member, but %s holds no "
+                   "data. Mount the volume, or run \"chorad cluster "
+                   "restore\". To start an empty cluster instead, set it up "
+                   "again with \"chorad cluster init\"",
+                   config->data_dir);
+}
+
 /* The settings describe the cluster as it was when this host was set up. Once
  * the cluster directory has a peers file, that file replaces them, and the
  * member never founds a cluster. */
@@ -351,13 +370,7 @@ static int read_managed(const struct config *config,
     if (err == ERR_NOTFOUND) {
         err = read_initial(config, start, msg);
     } else if (err == 0 && peers.len == 0) {
-        err =
-            err_set(msg, ERR_INVALID,
-                    "this host ran the cluster's only member, but %s holds no "
-                    "data. Mount the volume, or run \"chorad cluster "
-                    "restore\". To start an empty cluster instead, set it up "
-                    "again with \"chorad cluster init\"",
-                    config->data_dir);
+        err = refuse_without_peers(config, msg);
     } else if (err == 0) {
         char *prefix = mem_printf("%s=", config->name);
         char *own = urls_join(&config->initial_advertise_peer_urls, prefix);

@@ -1,11 +1,10 @@
-/* Checks the data directories before startup. An unfinished restore is fatal.
- * Unexpected files and permissions cause warnings with etcd's messages. */
+/* Checks the data directories before startup. An unfinished restore and a layout that
+ * cannot work are fatal. Unexpected files and permissions cause warnings with etcd's messages. */
 #include "dirs.h"
 
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/data_dir.h"
-#include "cmd/former_peers.h"
 
 #include <dirent.h>
 #include <stdlib.h>
@@ -26,7 +25,7 @@ static bool is_own_name(const char *name)
         if (strcmp(name, own[i]) == 0)
             return true;
     }
-    return strncmp(name, RESTORE_OLD_PREFIX, strlen(RESTORE_OLD_PREFIX)) == 0;
+    return strncmp(name, DATA_OLD_PREFIX, strlen(DATA_OLD_PREFIX)) == 0;
 }
 
 /* --wal-dir and --audit-log may name an entry of the data directory. */
@@ -71,12 +70,34 @@ static void refuse_unfinished_restore(const struct config *config)
                   LOG_STR("path", unfinished.text));
 }
 
+static void refuse_unusable_layout(const struct config *config)
+{
+    struct errmsg msg = {""};
+
+    if (data_layout_check(config->data_dir, config->wal_dir, &msg) < 0 ||
+        data_layout_check_store_file(config->data_dir, &msg) < 0)
+        log_fatal("failed to start", LOG_STR("error", msg.text));
+}
+
+/* After an interrupted restore, the member may exit or wait without any data. */
+static void name_old_data(const struct config *config)
+{
+    char *paths = data_old_list(config->data_dir);
+
+    if (paths != NULL)
+        log_info("the data directory holds data from before a restore",
+                 LOG_STR("paths", paths));
+    free(paths);
+}
+
 void app_check_dirs(const struct config *config)
 {
     static const char *const below[] = {DATA_MEMBER, DATA_SNAP, (DATA_STORE),
                                         DATA_WAL};
     size_t n = sizeof(below) / sizeof(below[0]);
 
+    name_old_data(config);
+    refuse_unusable_layout(config);
     refuse_unfinished_restore(config);
     name_strange_files(config);
     file_check_dir_mode(config->data_dir);

@@ -5,7 +5,8 @@
 #include "chorad/config.h"
 
 /* Warns about directories that other users can access, and about unexpected files in
- * the data directory. Exits if a restore into it has not finished. */
+ * the data directory. Exits if a restore into it has not finished, or if its links or
+ * mount points cannot work. */
 void app_check_dirs(const struct config *config);
 
 #endif

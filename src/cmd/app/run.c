@@ -8,6 +8,7 @@
 #include "chorad/base/log_rate.h"
 #include "chorad/base/pacing.h"
 #include "chorad/base/units.h"
+#include "chorad/data_dir.h"
 #include "chorad/peer.h"
 #include "chorad/repair.h"
 #include "chorad/trace.h"
@@ -305,6 +306,7 @@ int app_run(const struct config *config)
     CHECK(uv_loop_init(&app.loop) == 0);
     app_turns_start(&app.turns, &app.loop);
     if (open_member(&app, &msg) < 0) {
+        (void)data_old_mention(config->data_dir, ERR_INVALID, &msg);
         app_log_failure(
             LOG_FATAL, app.discovering ? "discovery failed" : "failed to start",
             &msg);

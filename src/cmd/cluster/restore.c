@@ -153,6 +153,8 @@ static int restore_first_host(struct host_restore *r, const char *source,
     host->is_founder = true;
     host_identity_format(host->name, random_u64(), host->identity);
     err = restore_build(r, source, msg);
+    if (err == 0)
+        err = restore_check_space(r, msg);
     if (err == 0 && is_dry) {
         restore_release_stdout(r);
         (void)printf("The source can be restored, to revision %" PRIu64
@@ -234,7 +236,7 @@ static int join_restored_host(struct host_restore *r, struct join *join,
         return err;
     /* An interrupted command has already started the new member. */
     if (is_listed && managed_file_exists(site->dir, MANAGED_PENDING) &&
-        file_exists(data_path(site->data_dir, DATA_MEMBER).text))
+        file_exists(data_path(site->data_dir, DATA_STORE_FILE).text))
         return start_joined(r, msg);
     if (err == 0)
         err = stop_old_member(r, timeout_s, msg);
@@ -288,6 +290,27 @@ static int choose_source(const struct host_restore *r, const char *given_url,
     return restore_check_flags(&r->options, *source, msg);
 }
 
+/* `source` is NULL for --join. */
+static int restore_host(struct host_restore *r, struct join *join,
+                        const char *source, int64_t timeout_s,
+                        struct errmsg *msg)
+{
+    int err = site_enter(r->site, msg);
+
+    restore_hold_details(r);
+    if (err == 0)
+        err = restore_check_layout(r, msg);
+    if (err == 0)
+        err = source != NULL ? restore_first_host(r, source, timeout_s, msg)
+                             : join_restored_host(r, join, timeout_s, msg);
+    restore_print_details(r);
+    site_leave();
+    if (site_enter(r->site, NULL) == 0)
+        restore_name_old_data(r, err < 0 ? stderr : stdout);
+    site_leave();
+    return err;
+}
+
 int cluster_restore_run(const struct options *options)
 {
     struct errmsg msg = {""};
@@ -325,12 +348,7 @@ int cluster_restore_run(const struct options *options)
     if (err == 0)
         err = choose_source(&r, options->backup.url, &source, &msg);
     if (err == 0)
-        err = site_enter(&join.site, &msg);
-    restore_hold_details(&r);
-    if (err == 0)
-        err = source != NULL ? restore_first_host(&r, source, timeout_s, &msg)
-                             : join_restored_host(&r, &join, timeout_s, &msg);
-    restore_print_details(&r);
+        err = restore_host(&r, &join, source, timeout_s, &msg);
     site_close(&join.site);
     env_list_close(&settings);
     buf_close(&r.revocations);

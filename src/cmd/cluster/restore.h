@@ -8,7 +8,7 @@
  * The data directory, and likewise a WAL directory, can have these entries:
  *
  *   restoring/new/          the new data, built while the old member still runs
- *   before-restore-TIME/    the old data
+ *   before-restore-TIME/    the old data; the member does not start while it is incomplete
  *
  * The file `restored-revision` in the cluster directory outlasts the data. It holds the
  * revision at which this host entered a restored cluster. */
@@ -125,11 +125,21 @@ int restore_open_new(struct host_restore *r, struct errmsg *msg);
 /* Returns the path of such a directory. The member's user cannot redirect it. */
 struct data_path restore_new_path(int fd);
 void restore_discard_new(struct host_restore *r);
-/* Records the revision, empties the peers file, moves the stopped member's data aside, and
- * prints where. Call it after site_enter. */
-int restore_move_aside(const struct host_restore *r, struct errmsg *msg);
+/* Fails if the new data must be copied to another disk, and does not fit there. */
+int restore_check_space(const struct host_restore *r, struct errmsg *msg);
 /* Replaces the stopped member's data with the new data. */
 int restore_install(struct host_restore *r, struct errmsg *msg);
+
+/* ---- restore_aside.c; call these after site_enter ---- */
+
+/* Refuses a layout that cannot work. Unless this is a dry run, it then finishes the move of
+ * an interrupted restore. */
+int restore_check_layout(const struct host_restore *r, struct errmsg *msg);
+/* Records the revision, empties the peers file, moves the stopped member's data aside, and
+ * prints where. */
+int restore_move_aside(const struct host_restore *r, struct errmsg *msg);
+/* Names every directory with data from before a restore. */
+void restore_name_old_data(const struct host_restore *r, FILE *out);
 
 /* ---- restore_init.c ---- */
 

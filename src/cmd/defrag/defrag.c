@@ -5,6 +5,7 @@
 
 #include "chorad/base/log.h"
 #include "chorad/base/size.h"
+#include "chorad/data_dir.h"
 
 #include <stdlib.h>
 
@@ -14,6 +15,8 @@ int defrag_run(const struct options *options)
     struct place place;
     int err = place_open(&place, options, &msg);
 
+    if (err == 0)
+        err = data_layout_check_store_file(place.data_dir, &msg);
     if (err == 0) {
         char *before = size_text(store_size(place.store).file);
         char *after;

@@ -13,6 +13,8 @@ int place_name(struct place *place, const struct options *options,
                struct errmsg *msg)
 {
     bool is_etcd;
+    bool has_store = false;
+    int err;
 
     *place = (struct place){0};
     if (options->data_dir == NULL || options->data_dir[0] == '\0')
@@ -21,9 +23,11 @@ int place_name(struct place *place, const struct options *options,
     place->kv_dir = mem_strdup(data_path(options->data_dir, DATA_STORE).text);
     place->wal_dir =
         mem_strdup(data_wal_path(options->data_dir, options->wal_dir).text);
-    /* Only a chorad data directory has the store's directory. */
-    if (file_exists(place->kv_dir))
-        return 0;
+    err = data_layout_check(options->data_dir, options->wal_dir, msg);
+    /* Only a chorad data directory has a store. */
+    if (err < 0 ||
+        (data_store_exists(place->kv_dir, &has_store, NULL) == 0 && has_store))
+        return err;
     if (store_is_file(options->data_dir) ||
         file_exists(data_path(options->data_dir, "data.mdb").text) ||
         file_exists(data_path(options->data_dir, "kv/data.mdb").text))
@@ -34,11 +38,12 @@ int place_name(struct place *place, const struct options *options,
                        "restore --skip-hash-check` restores it",
                        options->data_dir);
     is_etcd = file_exists(data_path(options->data_dir, DATA_ETCD_DB).text);
-    return err_set(msg, ERR_NOTFOUND,
-                   is_etcd ? "%s is an etcd data directory; start chorad on it "
-                             "once to import it"
-                           : "no member data in %s; check the path",
-                   options->data_dir);
+    err = err_set(msg, ERR_NOTFOUND,
+                  is_etcd ? "%s is an etcd data directory; start chorad on it "
+                            "once to import it"
+                          : "no member data in %s; check the path",
+                  options->data_dir);
+    return data_old_mention(options->data_dir, err, msg);
 }
 
 static int member_runs(const struct place *place, struct errmsg *msg)

@@ -4,8 +4,6 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
-#include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -72,9 +70,9 @@ static int move_in(struct import *t, struct errmsg *msg)
 {
     /* The old store is renamed rather than removed, because a rename is
      * immediate at any size. */
-    if (rename(t->kv.text, t->old.text) != 0 && errno != ENOENT)
-        return err_errno(msg, errno, "rename %s", t->kv.text);
-    return file_rename_durably(t->tmp.text, t->kv.text, msg);
+    int err = data_store_move_out(t->kv.text, t->old.text, msg);
+
+    return err < 0 ? err : data_store_move_in(t->tmp.text, t->kv.text, msg);
 }
 
 /* Imports t->db. With `keeps_store`, the existing store is moved aside instead of
@@ -211,7 +209,7 @@ static int import_beside_store(struct import *t, struct errmsg *msg)
 static int import_if_needed(struct import *t, struct errmsg *msg)
 {
     bool has_store;
-    int err = file_check_exists(t->kv.text, &has_store, msg);
+    int err = data_store_exists(t->kv.text, &has_store, msg);
 
     /* A lost store can be rebuilt from etcd's database and the WAL. */
     if (err == 0 && !has_store)
@@ -230,11 +228,12 @@ static int import_if_needed(struct import *t, struct errmsg *msg)
 
 int import_run(const struct import_config *config, struct errmsg *msg)
 {
+    struct data_path kv = data_path(config->data_dir, DATA_STORE);
     struct import t = {
         .config = config,
-        .kv = data_path(config->data_dir, DATA_STORE),
-        .tmp = data_path(config->data_dir, DATA_STORE_TMP),
-        .old = data_path(config->data_dir, DATA_STORE_OLD),
+        .kv = kv,
+        .tmp = data_store_beside(kv.text, ".tmp"),
+        .old = data_store_beside(kv.text, ".old"),
         .db = {.fd = -1},
     };
     int err = import_if_needed(&t, msg);

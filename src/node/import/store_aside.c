@@ -5,6 +5,8 @@
 #include "chorad/base/log.h"
 #include "chorad/identity.h"
 
+#include <string.h>
+
 /* Keeps what running peers and the backup know this member by. The rest describes the
  * abandoned trial: the peers' directories may have been replaced since, and a removal or a
  * loss of entries may have been rolled back. */
@@ -31,13 +33,14 @@ static int reset_identity(const char *wal_dir, uint64_t member_id,
 int set_store_aside(const struct import_config *config, uint64_t member_id,
                     struct errmsg *msg)
 {
-    struct data_path to =
-        etcd_files_unused_path(config->data_dir, DATA_STORE_STALE);
+    struct data_path kv = data_path(config->data_dir, DATA_STORE);
+    struct data_path stale = data_store_beside(kv.text, ".stale");
+    struct data_path to = etcd_files_unused_path(
+        config->data_dir, stale.text + strlen(config->data_dir) + 1);
     int err = reset_identity(config->wal_dir, member_id, msg);
 
     if (err == 0)
-        err = file_rename_durably(data_path(config->data_dir, DATA_STORE).text,
-                                  to.text, msg);
+        err = data_store_move_out(kv.text, to.text, msg);
     if (err == 0)
         log_warn(
             "etcd has run in this directory since the import, so its data "

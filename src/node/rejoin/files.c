@@ -76,6 +76,14 @@ int rejoin_remove_pending(const struct node_config *config, struct errmsg *msg)
 
 /* ---- the old data ---- */
 
+static void log_moved_aside(const char *path)
+{
+    MARK_RARE("rejoin: unusable data is moved aside");
+    log_warn("moved unusable data aside", LOG_STR("path", path),
+             LOG_STR("remedy", "delete it after the rejoin, or now if the "
+                               "disk has no space for a second copy"));
+}
+
 /* Moves dir/name to dir/lost/name, in place of an earlier copy. */
 static int move_entry(const char *dir, const char *name, struct errmsg *msg)
 {
@@ -93,12 +101,8 @@ static int move_entry(const char *dir, const char *name, struct errmsg *msg)
                 : err_errno(msg, errno, "moving %s to %s", from.text, to.text);
     if (err == 0)
         err = file_sync_dir(dir, msg);
-    if (err == 0) {
-        MARK_RARE("rejoin: unusable data is moved aside");
-        log_warn("moved unusable data aside", LOG_STR("path", to.text),
-                 LOG_STR("remedy", "delete it after the rejoin, or now if the "
-                                   "disk has no space for a second copy"));
-    }
+    if (err == 0)
+        log_moved_aside(to.text);
     return err;
 }
 
@@ -122,54 +126,83 @@ static int move_wal_files(const char *path, struct errmsg *msg)
     return err;
 }
 
+static int move_member_dir(const struct data_layout *layout, struct errmsg *msg)
+{
+    int err;
+
+    if (!layout->is_split)
+        return move_entry(layout->data_dir, DATA_MEMBER, msg);
+    err = data_member_move_aside(layout, DATA_NAME_LOST, msg);
+    if (err == 0)
+        log_moved_aside(
+            data_path(layout->data_dir, DATA_NAME_LOST "/" DATA_MEMBER).text);
+    for (enum data_part part = 0; part < DATA_PARTS && err == 0; part++) {
+        struct data_path lost =
+            data_member_aside_path(layout, part, DATA_NAME_LOST);
+
+        if (layout->is_pinned[part] && file_exists(lost.text))
+            log_moved_aside(lost.text);
+    }
+    return err;
+}
+
 /* Takes the store's lock first, because a running member's directory must not
  * be cleared. */
-static int clear_member_dir(const struct node_config *config, bool keep,
+static int clear_member_dir(const struct data_layout *layout, bool keep,
                             struct errmsg *msg)
 {
-    struct data_path kv = data_path(config->data_dir, DATA_STORE);
-    struct data_path moved = data_path(config->data_dir, DATA_STORE ".lock");
+    struct data_path kv = data_path(layout->data_dir, DATA_STORE);
+    struct data_path moved = data_path(layout->data_dir, DATA_STORE ".lock");
     int lock = -1;
     int err = file_exists(kv.text) ? store_lock(kv.text, &lock, msg) : 0;
 
     /* member/snap may hold a received snapshot that was never installed. The
      * next startup would try to import it, and report its WAL as missing. */
     if (err == 0 && !keep)
-        err = file_remove_durably(data_path(config->data_dir, DATA_SNAP).text,
-                                  msg);
+        err = data_member_clear(layout, DATA_PART_SNAP, msg);
     /* When an open file is removed, NFS keeps it under a hidden name, and its
      * directory then cannot be removed. The lock file is therefore moved out
      * first. */
-    if (err == 0 && !keep && lock >= 0 &&
+    if (err == 0 && !keep && lock >= 0 && !layout->is_pinned[DATA_PART_STORE] &&
         rename(data_path(kv.text, "lock").text, moved.text) != 0)
         err = err_errno(msg, errno, "rename to %s", moved.text);
     if (err == 0)
-        err = keep ? move_entry(config->data_dir, DATA_MEMBER, msg)
-                   : file_remove_durably(kv.text, msg);
+        err = keep ? move_member_dir(layout, msg)
+                   : data_member_clear(layout, DATA_PART_STORE, msg);
     if (lock >= 0)
         (void)close(lock);
     return err < 0 ? err : file_remove_tree(moved.text, msg);
 }
 
-/* A crash can leave a separate WAL incomplete, because its files are moved one
- * at a time. rejoin.pending therefore has `keep=1` during the move. The store
- * is moved first, so the next startup can still trust a WAL whose store is in
+/* A crash can leave a separate WAL or a split layout incomplete, because their files
+ * are moved one at a time. rejoin.pending therefore has `keep=1` during the move. The
+ * store is moved first, so the next startup can still trust a WAL whose store is in
  * place. */
 int rejoin_move_aside(const struct node_config *config,
                       const struct cluster_start *start,
                       struct rejoin_move move, struct errmsg *msg)
 {
+    struct data_layout layout;
     bool inner_wal = false;
-    int err =
-        wal_exists(data_path(config->data_dir, DATA_WAL).text, &inner_wal, msg);
+    bool keep;
+    int err = data_layout_read(config->data_dir, config->wal_dir, &layout, msg);
 
+    if (err == 0)
+        err = wal_exists(data_path(config->data_dir, DATA_WAL).text, &inner_wal,
+                         msg);
+    keep = inner_wal || !move.empty_store;
     if (err == 0 && config->wal_dir != NULL && !move.resumes)
         err = file_remove_durably(
             data_path(config->wal_dir, DATA_NAME_LOST).text, msg);
+    if (err == 0 && layout.is_split && keep && !move.resumes)
+        err = data_member_remove_aside(&layout, DATA_NAME_LOST, msg);
     if (err == 0)
         err = write_pending(config, start, true, msg);
+    /* The empty store of this startup must not replace the one in lost/. */
+    if (err == 0 && layout.is_split && keep && move.resumes && move.empty_store)
+        err = clear_member_dir(&layout, false, msg);
     if (err == 0)
-        err = clear_member_dir(config, inner_wal || !move.empty_store, msg);
+        err = clear_member_dir(&layout, keep, msg);
     if (err == 0 && config->wal_dir != NULL && file_exists(config->wal_dir))
         err = move_wal_files(config->wal_dir, msg);
     return err < 0 ? err : write_pending(config, start, false, msg);
@@ -181,10 +214,13 @@ int rejoin_remove_unused(const struct node_config *config,
                          const struct cluster_start *start, struct errmsg *msg)
 {
     struct data_path wal_dir = data_wal_path(config->data_dir, config->wal_dir);
-    int err = write_pending(config, start, false, msg);
+    struct data_layout layout;
+    int err = data_layout_read(config->data_dir, config->wal_dir, &layout, msg);
 
     if (err == 0)
-        err = clear_member_dir(config, false, msg);
+        err = write_pending(config, start, false, msg);
+    if (err == 0)
+        err = clear_member_dir(&layout, false, msg);
     if (err == 0)
         err = wal_remove(wal_dir.text, msg);
     return err;
@@ -197,9 +233,8 @@ int rejoin_activate(struct rejoin *rejoin, uint64_t member_id,
 {
     const char *data_dir = rejoin->members->config->data_dir;
     struct data_path pending = data_path(data_dir, DATA_REJOIN_PENDING);
-    int err = rename(pending.text, data_path(data_dir, DATA_REJOIN).text) == 0
-                  ? file_sync_dir(data_path(data_dir, DATA_MEMBER).text, msg)
-                  : err_errno(msg, errno, "renaming %s", pending.text);
+    int err = data_move_file(pending.text,
+                             data_path(data_dir, DATA_REJOIN).text, msg);
 
     if (err == 0)
         err = file_sync_dir(data_dir, msg);

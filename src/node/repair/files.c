@@ -105,13 +105,18 @@ int repair_mark_done(const struct node_config *config, struct errmsg *msg)
 
 int repair_undo_rename(const struct node_config *config, struct errmsg *msg)
 {
+    struct data_path kv = data_path(config->data_dir, DATA_STORE);
+    struct data_path damaged = data_store_beside(kv.text, ".damaged");
+    bool has_store;
+    int err;
+
     if (!repair_file_exists(config, DATA_REPAIR_PENDING) ||
-        repair_file_exists(config, DATA_STORE) ||
-        !repair_file_exists(config, DATA_STORE_DAMAGED))
+        !file_exists(damaged.text))
         return 0;
-    return file_rename_durably(
-        data_path(config->data_dir, DATA_STORE_DAMAGED).text,
-        data_path(config->data_dir, DATA_STORE).text, msg);
+    err = data_store_exists(kv.text, &has_store, msg);
+    return err < 0 || has_store
+               ? err
+               : data_store_move_in(damaged.text, kv.text, msg);
 }
 
 struct cluster_list repair_read_peers(const struct node_config *config)

@@ -13,7 +13,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -48,10 +47,11 @@ static int read_applied_entry(const struct node_config *node,
     struct data_path dir = data_path(node->data_dir, DATA_STORE);
     struct store_config settings = domain_store_settings(node);
     struct store *store;
-    int err;
+    bool exists;
+    int err = data_store_exists(dir.text, &exists, msg);
 
-    if (!file_exists(dir.text))
-        return 0;
+    if (err < 0 || !exists)
+        return err;
     settings.dir = dir.text;
     settings.aside = true;
     settings.check_later = 1;
@@ -209,12 +209,14 @@ static int record_replacement(struct replacement *r, uint64_t source_term,
 
 static int rename_replacement(const struct replacement *r, struct errmsg *msg)
 {
-    bool replaces = file_exists(r->current.text);
-    int err = replaces ? file_remove_tree(r->damaged.text, msg) : 0;
+    bool replaces;
+    int err = data_store_exists(r->current.text, &replaces, msg);
 
-    if (err == 0 && replaces && rename(r->current.text, r->damaged.text) != 0)
-        err = err_errno(msg, errno, "rename %s", r->current.text);
-    return err < 0 ? err : file_rename_durably(r->built, r->current.text, msg);
+    if (err == 0 && replaces)
+        err = file_remove_tree(r->damaged.text, msg);
+    if (err == 0)
+        err = data_store_move_out(r->current.text, r->damaged.text, msg);
+    return err < 0 ? err : data_store_move_in(r->built, r->current.text, msg);
 }
 
 static int commit_replacement(struct replacement *r,
@@ -252,10 +254,10 @@ int repair_replace_store(struct repair_target *target,
     struct replacement r = {
         .target = target,
         .current = data_path(target->config->data_dir, DATA_STORE),
-        .damaged = data_path(target->config->data_dir, DATA_STORE_DAMAGED),
     };
     int err;
 
+    r.damaged = data_store_beside(r.current.text, ".damaged");
     r.built = snapshotter_install_dir(r.current.text);
     err = build_replacement(&r, path, msg);
     (void)file_remove_tree(path, NULL);

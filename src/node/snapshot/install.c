@@ -25,6 +25,7 @@
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
+#include "chorad/data_dir.h"
 #include "chorad/snapshot.h"
 #include "node/member_table.h"
 #include <errno.h>
@@ -387,7 +388,7 @@ static void store_is_replaced(struct node_work *work)
 
 char *snapshotter_install_dir(const char *kv_dir)
 {
-    return mem_printf("%s.new", kv_dir);
+    return mem_strdup(data_store_beside(kv_dir, ".new").text);
 }
 
 void snapshotter_install(struct snapshotter *snapshotter,

@@ -1,0 +1,221 @@
+/* Moves a host's old data to before-restore-TIME, so that a restore can return to it.
+ *
+ * The data may be on several disks, so no single rename moves it. The file `incomplete`
+ * in that directory exists from before the first rename until the last link is made. It
+ * keeps the member from starting, and makes the next restore finish the same move. */
+#include "restore.h"
+
+#include "chorad/base/file.h"
+#include "chorad/identity.h"
+#include "chorad/wal.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+struct old_move {
+    const struct host_restore *r;
+    struct data_layout layout;
+    struct errmsg *msg;
+};
+
+/* ---- the link to a separate WAL ---- */
+
+/* Old data that an operator has moved back meets a later cluster's WAL in --wal-dir. */
+static bool is_wal_of_store(const char *wal_dir, const char *old_data)
+{
+    struct identity of_store;
+    struct identity of_wal;
+    bool exists = false;
+
+    if (wal_exists(wal_dir, &exists, NULL) < 0 || !exists)
+        return false;
+    return identity_read_file(data_path(old_data, DATA_STORE).text, 0,
+                              &of_store, NULL) < 0 ||
+           identity_read_file(wal_dir, 0, &of_wal, NULL) < 0 ||
+           of_store.n == 0 || identity_is_related(&of_wal, &of_store);
+}
+
+/* A restore from the old data looks for its WAL in member/wal. With --wal-dir the member has
+ * not used that entry, which may be an outdated copy. A failure must not end this restore. */
+static void link_old_wal(const struct host_restore *r, const char *name)
+{
+    struct data_path old_data = data_path(r->site->data_dir, name);
+    struct data_path old_wal = data_path(r->wal_dir, name);
+    struct data_path member = data_path(old_data.text, DATA_MEMBER);
+    struct data_path link = data_path(old_data.text, DATA_WAL);
+    char target[PATH_MAX];
+
+    if (!file_exists(member.text) || file_is_same(link.text, old_wal.text) ||
+        !is_wal_of_store(old_wal.text, old_data.text))
+        return;
+    if (unlink(link.text) != 0 && rmdir(link.text) != 0)
+        (void)rename(link.text,
+                     data_path(old_data.text, DATA_WAL ".unused").text);
+    if (realpath(old_wal.text, target) == NULL ||
+        symlink(target, link.text) != 0 || file_sync_dir(member.text, NULL) < 0)
+        (void)fprintf(stderr,
+                      "Warning: cannot create the link %s: %s. Before you "
+                      "return to the old data, make that path a link to %s.\n",
+                      link.text, strerror(errno), old_wal.text);
+}
+
+/* ---- the move ---- */
+
+static void print_old_dir(const char *path)
+{
+    if (file_exists(path))
+        (void)printf(
+            "The old data is in %s. Delete it when you no longer need it.\n",
+            path);
+}
+
+static void print_old_dirs(const struct old_move *move, const char *name)
+{
+    const struct host_restore *r = move->r;
+    struct data_path old_data = data_path(r->site->data_dir, name);
+    struct data_path old_wal =
+        data_path(data_wal_path(r->site->data_dir, r->wal_dir).text, name);
+
+    print_old_dir(old_data.text);
+    if (r->options.cluster.join == NULL && file_exists(old_data.text))
+        (void)puts("To return to it, restore with that directory as --from, "
+                   "and with --skip-hash-check.");
+    for (enum data_part part = 0; part < DATA_PARTS; part++) {
+        struct data_path dir =
+            data_member_aside_path(&move->layout, part, name);
+
+        if (!file_is_same(dir.text, old_wal.text))
+            print_old_dir(dir.text);
+    }
+    print_old_dir(old_wal.text);
+}
+
+static int finish_old_move(const struct old_move *move, const char *name)
+{
+    const struct host_restore *r = move->r;
+    struct data_path old = data_path(r->site->data_dir, name);
+    int err = data_member_move_aside(&move->layout, name, move->msg);
+
+    if (err == 0)
+        err = data_move_entries(r->site->data_dir, old.text,
+                                DATA_REJOIN_PENDING, move->msg);
+    if (err == 0 && r->wal_dir != NULL)
+        err = data_move_entries(r->wal_dir, data_path(r->wal_dir, name).text,
+                                DATA_WAL_ENTRIES, move->msg);
+    if (err == 0 && r->wal_dir != NULL)
+        link_old_wal(r, name);
+    if (err == 0)
+        err = file_remove_durably(
+            data_path(old.text, DATA_NAME_INCOMPLETE).text, move->msg);
+    if (err < 0)
+        return err;
+    /* It is empty if the host had no data. */
+    (void)rmdir(old.text);
+    print_old_dirs(move, name);
+    return 0;
+}
+
+/* An empty peers file keeps a member without data from founding a cluster, or from
+ * rejoining the old one, if the command is interrupted. */
+static int record_restore(const struct host_restore *r, struct errmsg *msg)
+{
+    const char *dir = r->site->dir;
+    char *revision = mem_printf("%" PRIu64 "\n", r->revision);
+    int err = managed_file_write(dir, RESTORE_REVISION, revision, msg);
+
+    if (err == 0)
+        err = former_peers_save(dir, msg);
+    if (err == 0 && r->replaces_cluster)
+        err = managed_file_write(dir, FORMER_PEERS_CHECK, "", msg);
+    if (err == 0)
+        err = managed_file_write(dir, MANAGED_PEERS, "", msg);
+    free(revision);
+    return err;
+}
+
+static bool is_old_name_taken(const struct old_move *move, const char *name)
+{
+    const struct host_restore *r = move->r;
+    bool is_taken =
+        file_exists(data_path(r->site->data_dir, name).text) ||
+        (r->wal_dir != NULL && file_exists(data_path(r->wal_dir, name).text));
+
+    for (enum data_part part = 0; part < DATA_PARTS; part++)
+        is_taken |=
+            file_exists(data_member_aside_path(&move->layout, part, name).text);
+    return is_taken;
+}
+
+int restore_move_aside(const struct host_restore *r, struct errmsg *msg)
+{
+    struct old_move move = {.r = r, .msg = msg};
+    struct data_path old;
+    time_t now = time(NULL);
+    char name[64];
+    struct tm tm;
+    int err =
+        data_layout_read(r->site->data_dir, r->wal_dir, &move.layout, msg);
+
+    if (err == 0)
+        err = record_restore(r, msg);
+    if (err < 0)
+        return err;
+    do {
+        (void)strftime(name, sizeof(name), DATA_OLD_PREFIX "%Y%m%dT%H%M%SZ",
+                       gmtime_r(&now, &tm));
+        now++;
+    } while (is_old_name_taken(&move, name));
+    old = data_path(r->site->data_dir, name);
+    err = file_make_dirs(old.text, msg);
+    if (err == 0)
+        err = file_write_atomic(data_path(old.text, DATA_NAME_INCOMPLETE).text,
+                                "", 0, 0600, msg);
+    return err < 0 ? err : finish_old_move(&move, name);
+}
+
+/* ---- earlier restores ---- */
+
+static int complete_old_data(void *arg, const char *name)
+{
+    const struct old_move *move = arg;
+    const struct host_restore *r = move->r;
+    struct data_path old = data_path(r->site->data_dir, name);
+
+    if (file_exists(data_path(old.text, DATA_NAME_INCOMPLETE).text))
+        return restore_member_is_running(r)
+                   ? data_layout_check(old.text, NULL, move->msg)
+                   : finish_old_move(move, name);
+    /* Releases up to 0.4.0 could leave the link out. */
+    if (r->wal_dir != NULL)
+        link_old_wal(r, name);
+    return 0;
+}
+
+int restore_check_layout(const struct host_restore *r, struct errmsg *msg)
+{
+    const char *data_dir = r->site->data_dir;
+    struct old_move move = {.r = r, .msg = msg};
+    int err = data_layout_read(data_dir, r->wal_dir, &move.layout, msg);
+
+    if (err == 0)
+        err = data_layout_check_store_file(data_dir, msg);
+    if (err == 0 && !r->options.cluster.dry_run)
+        err = data_old_visit(data_dir, complete_old_data, &move);
+    return err < 0 ? err : data_layout_check(data_dir, r->wal_dir, msg);
+}
+
+void restore_name_old_data(const struct host_restore *r, FILE *out)
+{
+    char *paths = data_old_list(r->site->data_dir);
+
+    if (paths != NULL)
+        (void)fprintf(out,
+                      "This host keeps the data from before each restore, "
+                      "oldest first: %s\n",
+                      paths);
+    free(paths);
+}

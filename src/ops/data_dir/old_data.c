@@ -1,0 +1,103 @@
+/* Finds the data that `chorad cluster restore` has moved aside, and names it in messages. */
+#include "internal.h"
+
+#include "chorad/base/file.h"
+#include "chorad/base/mem.h"
+
+#include <dirent.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct old_search {
+    const char *data_dir;
+    struct buf paths;
+    struct errmsg *msg;
+};
+
+static int is_old_name(const struct dirent *entry)
+{
+    return strncmp(entry->d_name, DATA_OLD_PREFIX, strlen(DATA_OLD_PREFIX)) ==
+           0;
+}
+
+int data_old_visit(const char *data_dir,
+                   int (*visit)(void *arg, const char *name), void *arg)
+{
+    struct dirent **entries;
+    int count = scandir(data_dir, &entries, is_old_name, alphasort);
+    int err = 0;
+
+    for (int i = 0; i < count; i++) {
+        if (err == 0)
+            err = visit(arg, entries[i]->d_name);
+        free(entries[i]);
+    }
+    if (count >= 0)
+        free(entries);
+    return err;
+}
+
+static int add_old_path(void *arg, const char *name)
+{
+    struct old_search *search = arg;
+    struct data_path dir = data_path(search->data_dir, name);
+
+    if (file_exists(data_path(dir.text, DATA_MEMBER).text))
+        buf_printf(&search->paths, "%s%s", search->paths.len > 0 ? ", " : "",
+                   dir.text);
+    return 0;
+}
+
+char *data_old_list(const char *data_dir)
+{
+    struct old_search search = {.data_dir = data_dir};
+    char *list = NULL;
+
+    (void)data_old_visit(data_dir, add_old_path, &search);
+    if (search.paths.len > 0)
+        list = mem_printf("%.*s", (int)search.paths.len,
+                          (const char *)search.paths.data);
+    buf_close(&search.paths);
+    return list;
+}
+
+int data_old_mention(const char *data_dir, int err, struct errmsg *msg)
+{
+    char *list = msg != NULL ? data_old_list(data_dir) : NULL;
+
+    if (list != NULL)
+        (void)err_set(msg, err, "%s. The data from before a restore is in %s",
+                      msg->text, list);
+    free(list);
+    return err;
+}
+
+static int check_old_complete(const char *dir, struct errmsg *msg)
+{
+    if (!file_exists(data_path(dir, DATA_NAME_INCOMPLETE).text))
+        return 0;
+    return err_set(
+        msg, ERR_BUSY,
+        "\"chorad cluster restore\" was interrupted while it moved the old "
+        "data to %s: stop the member and run it again without --dry-run, which "
+        "finishes that move first. If you have "
+        "moved the files back yourself, delete the file " DATA_NAME_INCOMPLETE
+        " there",
+        dir);
+}
+
+static int check_old_name(void *arg, const char *name)
+{
+    const struct old_search *search = arg;
+
+    return check_old_complete(data_path(search->data_dir, name).text,
+                              search->msg);
+}
+
+int data_old_check_complete(const char *data_dir, struct errmsg *msg)
+{
+    struct old_search search = {.data_dir = data_dir, .msg = msg};
+    int err = check_old_complete(data_dir, msg);
+
+    return err < 0 ? err : data_old_visit(data_dir, check_old_name, &search);
+}
