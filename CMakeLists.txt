@@ -88,7 +88,7 @@ chorad_module(data_dir base)
 chorad_module(logrotate base PkgConfig::ZLIB)
 chorad_module(audit logrotate mvcc codec json)
 chorad_module(quota_fit base)
-chorad_module(etcd_files data_dir snapshot cluster wal)
+chorad_module(etcd_files data_dir snapshot cluster request wal)
 chorad_module(identity data_dir base)
 chorad_module(recovery identity json)
 chorad_module(pki credentials tls base)
@@ -126,7 +126,7 @@ chorad_module(node_standing node_remote identity
   DIR standing HEADERS node/standing.h node/standing/vote_and_serve.h)
 chorad_module(node_members node_standing json
   DIR members HEADERS node/members.h)
-chorad_module(node_rejoin node_members DIR rejoin HEADERS node/rejoin.h)
+chorad_module(node_rejoin node_members etcd_files DIR rejoin HEADERS node/rejoin.h)
 chorad_module(node_audit node_members audit
   DIR audit HEADERS node/audit.h chorad/node_audit.h)
 chorad_module(node_leases node_audit codec DIR leases

@@ -16,8 +16,8 @@
  *
  * 1. No database is written to, and only an empty one is deleted.
  * 2. A running member never renames a foreign file. The next startup reports it.
- * 3. A running member renames the leftover to db.stale only if it ends before the WAL
- *    begins. */
+ * 3. The leftover is named db.stale before any change that keeps etcd from starting
+ *    correctly on the directory, and not earlier (etcd_return.c). */
 #ifndef CHORAD_ETCD_FILES_H
 #define CHORAD_ETCD_FILES_H
 
@@ -32,6 +32,9 @@
 char *etcd_files_snap_path(const char *snap_dir, struct wal_position snapshot);
 char *etcd_files_received_path(const char *data_dir, uint64_t index);
 bool etcd_files_has_received(const char *data_dir);
+/* Finds the .snap file with the highest index below `before`. Returns false if there is none. */
+bool etcd_files_find_snap(const char *snap_dir, uint64_t before,
+                          struct wal_position *best);
 /* Returns the path of `name`, or of "<name>.N" if that is taken. */
 struct data_path etcd_files_unused_path(const char *data_dir, const char *name);
 
@@ -51,13 +54,17 @@ int import_note_write(const char *data_dir, const struct snapshot_info *info,
 
 /* ---- classify.c ---- */
 
-/* The file member/snap/db or, without it, db.frozen. */
+/* The first that exists of member/snap/db, db.frozen and a db.stale that the note describes.
+ * The last is of no use to etcd, but a lost store can still be rebuilt from it. */
 struct leftover {
-    const char *name; /* within the data directory */
+    char name[32]; /* within the data directory */
     bool exists;
+    bool is_stale;
     bool is_empty;
     bool is_readable;
     bool is_snapshot; /* it has a checksum, and the note is of another file */
+    bool
+        is_failed_rebuild; /* etcd has begun it from the WAL, beside db.stale */
     uint64_t file_bytes;
     struct snapshot_info info; /* zeroed unless it is readable */
     struct import_note note;
@@ -93,19 +100,45 @@ void leftover_reveal(const char *data_dir);
 
 /* ---- stale_database.c ---- */
 
-/* Returns whether the cluster version lets an etcd before 3.7 start on the directory. That
- * ignores chorad's snapshot records, and needs only the WAL's segments. Accepts NULL. */
-bool import_allows_older_etcd(const struct cluster *cluster);
+/* Durably renames etcd's database to db.stale, unless that is done already. Call it before a
+ * change that etcd cannot follow, and that no etcd_return watches. `reason` is logged, and so
+ * are failures. Returns false after a failure. */
+bool etcd_return_end(const char *data_dir, const char *reason);
 
-/* Renames etcd's database if it ends before `wal_start`, and removes an empty one.
- * `wal_start` is the index of the WAL's newest durable snapshot record or, for an older
- * etcd, the index before which segments are purged. Call it after import_run, with the
- * WAL locked. Blocks. Failures are logged, and the next call tries again. */
+/* Removes an empty database, and the note if no database is left that reaches `wal_start`, the
+ * index of the WAL's newest durable snapshot record. Call it after import_run, with the WAL
+ * locked. Failures are logged, and the next call tries again. */
 void import_retire(const char *data_dir, uint64_t wal_start);
 
 /* ERR_INVALID if the file is etcd's database in a directory that chorad has taken over,
  * unless the store there is known to be no newer. */
 int etcd_file_check_current(const char *path, struct errmsg *msg);
+
+/* ---- etcd_return.c ---- */
+
+/* What etcd needs in order to start on the directory again. */
+struct etcd_return {
+    const char *data_dir;
+    _Atomic bool is_possible;
+    uint64_t applied; /* the last entry of the database that etcd would use */
+    /* etcd starts at the WAL's newest snapshot record, so none may follow `applied`. */
+    bool uses_newest_record;
+    uint64_t wal_start; /* otherwise it reads the WAL from here */
+    struct cluster_semver
+        release; /* the highest cluster version that it accepts */
+};
+
+struct etcd_return_wal {
+    struct wal *wal;
+    const char *dir;
+    uint64_t newest_record; /* the index of its newest snapshot record */
+};
+
+/* Renames etcd's database now if etcd cannot return, and otherwise observes the WAL in order to
+ * do so in time. Call it after import_run, and before another thread uses the WAL. `watch` and
+ * `data_dir` must outlive the WAL. */
+void etcd_return_watch(struct etcd_return *watch, const char *data_dir,
+                       const struct etcd_return_wal *wal);
 
 /* ---- stale_store.c ---- */
 

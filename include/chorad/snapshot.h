@@ -24,6 +24,9 @@ struct snapshot_info {
     uint64_t bytes;                         /* of the image */
     /* The id of bbolt's last transaction; set only by snapshot_info_read. */
     uint64_t txid;
+    /* clusterVersion, or "", and whether a downgrade is enabled; likewise. */
+    char cluster_version[SNAPSHOT_VERSION_MAX + 1];
+    bool is_downgrading;
     uint64_t
         used_bytes; /* about those of its used pages; set only by snapshot_build */
     bool by_chorad; /* snapshot_write made it; set only by snapshot_build */

@@ -266,6 +266,9 @@ int wal_cursor_next(struct wal_cursor *cursor, struct wal_position commit,
 struct wal_batch {
     /* NULL: none. Only its index, term and configuration are written. */
     const struct raft_snapshot *snapshot;
+    /* The snapshot is this member's own, so it only repeats what the entries up to its
+     * index have done. Only the observer reads this. */
+    bool is_own_snapshot;
     const struct raft_entry *entries;
     size_t entry_count;
     /* NULL or zeroed: none. */
@@ -302,6 +305,18 @@ void wal_hold(struct wal *wal, uint64_t index, uint64_t max_bytes);
 /* Returns the index before which entries were purged; 0 if none were since
  * opening. */
 uint64_t wal_purged_before(const struct wal *wal);
+
+/* Learns of each change before it is made. Both functions may block. */
+struct wal_observer {
+    /* Runs in wal_append. */
+    void (*before_append)(void *arg, const struct wal_batch *batch);
+    /* Runs in wal_purge, before the entries below `index` are removed. */
+    void (*before_purge)(void *arg, uint64_t index);
+    void *arg;
+};
+
+/* Sets the only observer. No other thread may be using the WAL yet. */
+void wal_observe(struct wal *wal, struct wal_observer observer);
 
 /* ---- the writer thread -------------------------------------------------- */
 

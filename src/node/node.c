@@ -93,6 +93,8 @@ static int open_parts(struct node *node, struct errmsg *msg)
     if (err == 0)
         err = auditor_open(&node->auditor, msg);
     if (err == 0) {
+        snapshotter_watch_etcd_return(&node->snapshotter,
+                                      node->startup.wal_dir);
         domain_start(&node->domain);
         err = wal_writer_start(&node->engine.writer, node->engine.wal, msg);
     }

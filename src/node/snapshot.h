@@ -5,6 +5,7 @@
 #ifndef CHORAD_NODE_SNAPSHOT_H
 #define CHORAD_NODE_SNAPSHOT_H
 
+#include "chorad/etcd_files.h"
 #include "node/members.h"
 
 struct snapshotter {
@@ -23,6 +24,7 @@ struct snapshotter {
     uint64_t recipient;      /* of the last snapshot, until it has caught up */
     struct install *install; /* from its arrival to the end of its cleanup */
     uint64_t hide_ns;
+    struct etcd_return etcd_return;
 };
 
 /* ---- log_release.c ---- */
@@ -39,6 +41,10 @@ void snapshotter_release_log(struct snapshotter *snapshotter, uint64_t index);
 
 /* ---- etcd_database.c ---- */
 
+/* Lets etcd's database become db.stale in time. Call it after startup_run, and before the WAL's
+ * writer starts. Blocks. */
+void snapshotter_watch_etcd_return(struct snapshotter *snapshotter,
+                                   const char *wal_dir);
 /* Warns about etcd's database, and hides it after a minute. Call it on every tick. */
 void snapshotter_hide_etcd_database(struct snapshotter *snapshotter,
                                     uint64_t now_ns);

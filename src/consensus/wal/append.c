@@ -232,6 +232,8 @@ int wal_append(struct wal *wal, const struct wal_batch *batch,
 
     if (err < 0)
         return err;
+    if (wal->observer.before_append != NULL)
+        wal->observer.before_append(wal->observer.arg, batch);
     if (snapshot != NULL)
         wal_put_snapshot(wal, snapshot->index, snapshot->term,
                          &snapshot->conf_state);

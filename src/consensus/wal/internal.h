@@ -68,6 +68,7 @@ struct wal {
     char *dir;
     int dir_fd;
     struct wal_options options;
+    struct wal_observer observer; /* zeroed if there is none */
 
     /* Guards `segments` and the closing of their fds. The last segment is the one
      * being written, and only the writing thread changes it. */

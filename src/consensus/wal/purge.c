@@ -123,6 +123,8 @@ int wal_purge(struct wal *wal, size_t max_segments, struct errmsg *msg)
      * have no gap. */
     while (err == 0 && n < held && count - n > max_segments &&
            names[n].seq < first) {
+        if (wal->observer.before_purge != NULL)
+            wal->observer.before_purge(wal->observer.arg, names[n + 1].index);
         err = unlink_segment(wal, names[n], &fds[n], msg);
         n += err == 0;
     }

@@ -316,3 +316,8 @@ err_after_wal:
     free_wal(wal);
     return err;
 }
+
+void wal_observe(struct wal *wal, struct wal_observer observer)
+{
+    wal->observer = observer;
+}

@@ -11,7 +11,12 @@
 
 static char *import_db_path(const struct import_config *config)
 {
-    return mem_strdup(data_path(config->data_dir, DATA_ETCD_DB).text);
+    struct leftover own;
+    bool is_stale =
+        leftover_read(config->data_dir, &own, NULL) == 0 && own.is_stale;
+
+    return mem_strdup(
+        data_path(config->data_dir, is_stale ? own.name : DATA_ETCD_DB).text);
 }
 
 /* Takes the lock that etcd holds on an open database. Until the store is built,

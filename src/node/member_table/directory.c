@@ -5,54 +5,11 @@
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/data_dir.h"
-#include <dirent.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 /* A v2 store with only the membership has a few KB. One with users' keys can be
  * as large as etcd allowed. */
 #define SNAP_FILE_MAX ((size_t)1 << 30)
-
-/* Parses a name of the form "<term %016x>-<index %016x>.snap". */
-static bool parse_name(const char *text, struct wal_position *name)
-{
-    char again[64];
-
-    if (sscanf(text, "%16" SCNx64 "-%16" SCNx64 ".snap", &name->term,
-               &name->index) != 2)
-        return false;
-    /* sscanf also accepts shorter numbers and any suffix, so compare with the
-     * canonical name. */
-    (void)snprintf(again, sizeof(again), "%016" PRIx64 "-%016" PRIx64 ".snap",
-                   name->term, name->index);
-    return strcmp(text, again) == 0;
-}
-
-/* Finds the .snap file with the highest index below `before`. Returns false if
- * there is none. The term is ignored, because snapshots are of committed
- * entries, and each index has only one of those. */
-static bool find_name(const char *dir, uint64_t before,
-                      struct wal_position *best)
-{
-    DIR *d = opendir(dir);
-    const struct dirent *entry;
-    bool found = false;
-
-    while (d != NULL && (entry = readdir(d)) != NULL) {
-        struct wal_position name;
-
-        if (!parse_name(entry->d_name, &name) || name.index >= before ||
-            (found && name.index <= best->index))
-            continue;
-        *best = name;
-        found = true;
-    }
-    if (d != NULL)
-        (void)closedir(d);
-    return found;
-}
 
 static int take_snap_evidence(const struct raft_snapshot *snapshot,
                               struct table_evidence *evidence,
@@ -163,7 +120,7 @@ static int gather_v2_store(const struct member_table_directory *d, bool older,
     while (start.index > 0) {
         int err;
 
-        if (!find_name(dir.text, start.index, &start))
+        if (!etcd_files_find_snap(dir.text, start.index, &start))
             start = (struct wal_position){0};
         if (!older && start.index != newest)
             return 0;

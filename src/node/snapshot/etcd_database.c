@@ -1,4 +1,5 @@
-/* Schedules the hiding of etcd's frozen database; see etcd_files/frozen.c. */
+/* Schedules the two renames of etcd's database; see frozen.c and etcd_return.c in
+ * ops/etcd_files. */
 #include "internal.h"
 
 #include "chorad/base/log_rate.h"
@@ -48,4 +49,15 @@ void snapshotter_hide_etcd_database(struct snapshotter *snapshotter,
                               .data_dir = snapshotter->config->data_dir,
                               .only_warns = is_first};
     engine_work(snapshotter->engine, &hiding->work);
+}
+
+void snapshotter_watch_etcd_return(struct snapshotter *snapshotter,
+                                   const char *wal_dir)
+{
+    struct etcd_return_wal wal = {.wal = snapshotter->engine->wal,
+                                  .dir = wal_dir,
+                                  .newest_record = snapshotter->index};
+
+    etcd_return_watch(&snapshotter->etcd_return, snapshotter->config->data_dir,
+                      &wal);
 }

@@ -20,7 +20,6 @@ struct purge {
     struct node_work work;
     struct snapshotter *snapshotter;
     uint64_t index;
-    bool allows_older_etcd;
 };
 
 /* Removes received images with an index below `before`, which a crash has left
@@ -57,10 +56,7 @@ static void purge(struct node_work *work)
         log_warn("failed to remove old WAL segments",
                  LOG_STR("error", msg.text));
     purge_images(p->snapshotter, p->index);
-    import_retire(p->snapshotter->config->data_dir,
-                  p->allows_older_etcd
-                      ? wal_purged_before(p->snapshotter->engine->wal)
-                      : p->index);
+    import_retire(p->snapshotter->config->data_dir, p->index);
 }
 
 static void purged(struct node_work *work)
@@ -75,8 +71,6 @@ void snapshotter_release_log(struct snapshotter *snapshotter, uint64_t index)
     wal_release(snapshotter->engine->wal, index);
     p->snapshotter = snapshotter;
     p->index = index;
-    p->allows_older_etcd =
-        import_allows_older_etcd(snapshotter->domain->cluster);
     p->work.queue = NODE_QUEUE_CLEANUP;
     p->work.run = purge;
     p->work.done = purged;
@@ -160,6 +154,7 @@ static void snapshot_flushed(struct loop_task *task)
     job->hard_state =
         (struct raft_hard_state){status.term, status.vote, status.commit};
     job->wal.batch.snapshot = job->snapshot;
+    job->wal.batch.is_own_snapshot = true;
     job->wal.batch.hard_state = &job->hard_state;
     job->wal.must_sync = true;
     job->wal.done = snapshot_written;

@@ -95,6 +95,9 @@ int startup_bump_revision(struct startup *startup,
     struct wal_position last = {index, wal_contents_term(log, index)};
     int err = apply_whole_log(startup, log, applied, msg);
 
+    if (err == 0)
+        (void)etcd_return_end(startup->config->data_dir,
+                              "a recovery increases the revision");
     if (err == 0 && log->entry_count > 0)
         err = record_snapshot_at(startup, last, msg);
     if (err < 0 || mvcc_revision(domain->mvcc) >= revision)

@@ -287,11 +287,6 @@ int startup_run(struct startup *startup, struct cluster_start *start,
     if (err == 0)
         err = decide_until_done(&boot, msg);
     if (err == 0)
-        import_retire(config->data_dir,
-                      import_allows_older_etcd(startup->domain->cluster)
-                          ? 0
-                          : startup->snapshotter->index);
-    if (err == 0)
         snap_dir_mark(config->data_dir);
     wal_contents_close(&boot.log);
     cluster_start_close(&boot.saved);

@@ -11,7 +11,7 @@ void leftover_accept(const char *data_dir, const char *version,
     bool changed = !db->note.exists || db->note.index != db->info.index;
     struct errmsg msg = {""};
 
-    if (!db->exists || db->is_empty)
+    if (!db->exists || db->is_empty || db->is_stale)
         return;
     if (!imported && (changed || !db->is_readable))
         log_warn("etcd's database has changed since the import, or the record "

@@ -3,6 +3,8 @@
  *   etcd's own  It is kept (frozen.c) while etcd can reopen the directory, and then
  *               becomes db.stale. If etcd does, it is imported again (stale_store.c).
  *   empty       etcd and etcdutl create one if there is none. It is removed.
+ *   failed      Without a .snap file, etcd before 3.7 builds a new database from the WAL,
+ *   rebuild     until it exits at a higher cluster version. It becomes db.stale.N.
  *   foreign     A saved snapshot, or a database that is older than the imported one or,
  *               if there is none, than the store. An operator may have copied it there
  *               to restore it. Startup fails, and the file is never touched.
@@ -16,6 +18,7 @@
 #include "chorad/base/file.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -46,18 +49,67 @@ bool etcd_file_read(const char *path, struct snapshot_info *info,
     return is_readable;
 }
 
+/* Earlier imports, and an etcd that has failed to start, can have left other stale files. */
+static bool find_noted_stale(const char *data_dir, struct leftover *db)
+{
+    for (int i = 0; db->note.exists && i < STALE_NAMES_MAX; i++) {
+        struct snapshot_info info;
+
+        if (i == 0)
+            (void)snprintf(db->name, sizeof(db->name), DATA_ETCD_DB_STALE);
+        else
+            (void)snprintf(db->name, sizeof(db->name), DATA_ETCD_DB_STALE ".%d",
+                           i);
+        if (etcd_file_read(data_path(data_dir, db->name).text, &info, NULL) &&
+            info.index == db->note.index && info.txid == db->note.txid)
+            return true;
+    }
+    return false;
+}
+
+static bool find_named(const char *data_dir, const char *name,
+                       struct leftover *db)
+{
+    (void)snprintf(db->name, sizeof(db->name), "%s", name);
+    return file_exists(data_path(data_dir, name).text);
+}
+
+/* Tries the names in the order of the renames, so that it misses no file that another thread
+ * renames meanwhile. Leaves the name of etcd's database if there is no file. */
+static void find_leftover(const char *data_dir, struct leftover *db)
+{
+    if (find_named(data_dir, DATA_ETCD_DB, db) ||
+        find_named(data_dir, DATA_ETCD_DB_FROZEN, db))
+        return;
+    db->is_stale = find_noted_stale(data_dir, db);
+    if (!db->is_stale)
+        (void)find_named(data_dir, DATA_ETCD_DB, db);
+}
+
+static bool is_failed_rebuild(const char *data_dir, const struct leftover *db)
+{
+    struct leftover stale = {.note = db->note};
+    struct wal_position snap;
+
+    return db->is_readable && !db->is_empty && !db->is_snapshot &&
+           db->info.index < db->note.index &&
+           !etcd_files_find_snap(data_path(data_dir, DATA_SNAP).text,
+                                 UINT64_MAX, &snap) &&
+           find_noted_stale(data_dir, &stale);
+}
+
 int leftover_read(const char *data_dir, struct leftover *db, struct errmsg *msg)
 {
-    bool is_hidden = !file_exists(data_path(data_dir, DATA_ETCD_DB).text);
-    const char *name = is_hidden ? DATA_ETCD_DB_FROZEN : DATA_ETCD_DB;
-    struct data_path path = data_path(data_dir, name);
+    struct data_path path;
     struct stat st;
     int err;
 
-    *db = (struct leftover){.name = name};
+    *db = (struct leftover){.exists = false};
     err = import_note_read(data_dir, &db->note, msg);
     if (err < 0)
         return err;
+    find_leftover(data_dir, db);
+    path = data_path(data_dir, db->name);
     db->was_imported =
         db->note.exists || file_exists(data_path(data_dir, DATA_README).text);
     db->has_snap_readme =
@@ -71,6 +123,7 @@ int leftover_read(const char *data_dir, struct leftover *db, struct errmsg *msg)
     db->file_bytes = (uint64_t)st.st_size;
     db->is_readable = etcd_file_read(path.text, &db->info, &db->is_empty);
     db->is_snapshot = snapshot_has_sum(db->file_bytes) && !is_noted_file(db);
+    db->is_failed_rebuild = is_failed_rebuild(data_dir, db);
     return 0;
 }
 
@@ -78,7 +131,7 @@ int leftover_read(const char *data_dir, struct leftover *db, struct errmsg *msg)
  * transaction when it starts. */
 bool leftover_has_changed(const struct leftover *db)
 {
-    return db->exists && !db->is_empty &&
+    return db->exists && !db->is_empty && !db->is_failed_rebuild &&
            (!db->note.exists || db->note.index != db->info.index ||
             (db->note.txid != 0 && db->note.txid != db->info.txid));
 }
@@ -96,7 +149,7 @@ static bool is_copied_back(const struct leftover *db, uint64_t store_index)
  * index is not the imported one. */
 bool leftover_is_foreign(const struct leftover *db, uint64_t store_index)
 {
-    return !db->is_empty &&
+    return !db->is_empty && !db->is_failed_rebuild &&
            (db->is_snapshot ||
             (db->is_readable && db->info.index < db->note.index) ||
             is_copied_back(db, store_index));

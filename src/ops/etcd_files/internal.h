@@ -16,13 +16,16 @@ enum etcd_file_kind {
 
 /* Classifies a file in member/snap by its name. */
 enum etcd_file_kind etcd_file_kind(const char *name);
-bool etcd_files_has_received_at(const char *data_dir, uint64_t index);
+/* etcd_files_unused_path appends numbers below this. */
+#define STALE_NAMES_MAX 100
 
 /* ---- note.c ---- */
 
 int import_note_read(const char *data_dir, struct import_note *note,
                      struct errmsg *msg);
-/* Removes the record, and makes README.chorad describe the renamed database. */
+/* Makes README.chorad describe the renamed database. */
+int import_write_stale_readme(const char *data_dir, struct errmsg *msg);
+/* Does the same, and removes the record. */
 int import_note_end(const char *data_dir, struct errmsg *msg);
 /* Writes README.chorad. A failure only logs a warning. */
 void import_write_readme(const char *data_dir, const char *version,

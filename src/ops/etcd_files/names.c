@@ -5,13 +5,12 @@
 #include <dirent.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define RECEIVED ".snap.db"
 #define INDEX_DIGITS 16
-#define STALE_NAMES_MAX 100
 
 enum etcd_file_kind etcd_file_kind(const char *name)
 {
@@ -32,18 +31,47 @@ char *etcd_files_snap_path(const char *snap_dir, struct wal_position snapshot)
                       snapshot.term, snapshot.index);
 }
 
+/* Parses a name of the form "<term %016x>-<index %016x>.snap". */
+static bool parse_snap_name(const char *text, struct wal_position *name)
+{
+    char again[64];
+
+    if (sscanf(text, "%16" SCNx64 "-%16" SCNx64 ".snap", &name->term,
+               &name->index) != 2)
+        return false;
+    /* sscanf also accepts shorter numbers and any suffix, so compare with the
+     * canonical name. */
+    (void)snprintf(again, sizeof(again), "%016" PRIx64 "-%016" PRIx64 ".snap",
+                   name->term, name->index);
+    return strcmp(text, again) == 0;
+}
+
+/* The term is ignored, because snapshots are of committed entries, and each index has only one
+ * of those. */
+bool etcd_files_find_snap(const char *snap_dir, uint64_t before,
+                          struct wal_position *best)
+{
+    DIR *d = opendir(snap_dir);
+    const struct dirent *entry;
+    bool found = false;
+
+    while (d != NULL && (entry = readdir(d)) != NULL) {
+        struct wal_position name;
+
+        if (!parse_snap_name(entry->d_name, &name) || name.index >= before ||
+            (found && name.index <= best->index))
+            continue;
+        *best = name;
+        found = true;
+    }
+    if (d != NULL)
+        (void)closedir(d);
+    return found;
+}
+
 char *etcd_files_received_path(const char *data_dir, uint64_t index)
 {
     return mem_printf("%s/" DATA_SNAP "/%016" PRIx64 RECEIVED, data_dir, index);
-}
-
-bool etcd_files_has_received_at(const char *data_dir, uint64_t index)
-{
-    char *path = etcd_files_received_path(data_dir, index);
-    bool found = access(path, F_OK) == 0;
-
-    free(path);
-    return found;
 }
 
 /* Checking the name is enough, because etcd gives a received database this name

@@ -2,7 +2,8 @@
  * README.chorad for operators, and in member/imported (the note) for the next
  * startup. Until the database is renamed to db.stale, both files give its last
  * applied index after INDEX_PHRASE. README.chorad can therefore stand in for
- * the note, which earlier releases did not write. */
+ * the note, which earlier releases did not write. The note stays for as long as
+ * a lost store can be rebuilt from the database and the WAL. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -17,12 +18,16 @@
 #define TXID_PHRASE " bytes, transaction "
 #define NOTE_BYTES_MAX 65536
 
-#define BACKUP_AND_EXPORT                                                      \
+#define BACKUP_ADVICE                                                          \
     "To take a backup, run etcdctl snapshot save. No file in member/snap is\n" \
-    "a backup, and chorad no longer needs any of them.\n\n"                    \
-    "To return to etcd without losing data, stop chorad, run\n\n"              \
+    "a backup, and chorad no longer needs any of them.\n\n"
+
+#define REPLACE_ADVICE                                                         \
+    "To return to etcd without losing data, replace this member with an\n"     \
+    "empty etcd member, as \"Return with an empty directory\" in the manual\n" \
+    "describes. For etcd 3.7, you can instead stop chorad, run\n\n"            \
     "  chorad export --data-dir %s --to DIR\n\n"                               \
-    "and start etcd 3.7 on DIR.\n\n"
+    "and start etcd on DIR.\n"
 
 static const char imported_readme[] =
     "This data directory now belongs to chorad.\n\n"
@@ -30,30 +35,24 @@ static const char imported_readme[] =
     "  member/kv       the current data\n"
     "  member/wal      the WAL, started by etcd and continued by chorad\n"
     "  member/snap/db  etcd's database (storage version %s), unchanged:\n"
-    "                  " INDEX_PHRASE "%" PRIu64
-    " of the WAL\n\n" BACKUP_AND_EXPORT
-    "etcd can also start on this directory while it can replay the writes\n"
-    "after entry %" PRIu64 " from the WAL:\n\n"
-    "  etcd 3.7    until chorad's first Raft snapshot, which can come soon\n"
-    "  older etcd  until the cluster version changes, which it does when the\n"
-    "              last such member leaves, or until chorad removes that part\n"
-    "              of the WAL or receives a snapshot from its leader\n\n"
-    "Use the version of etcd that ran here last. After a minute, chorad\n"
-    "renames the database so that no backup job copies it. Stop chorad and\n"
+    "                  " INDEX_PHRASE "%" PRIu64 " of the WAL\n\n" BACKUP_ADVICE
+    "The version of etcd that ran here last can start on this directory\n"
+    "while its database is named db or db.frozen. It gets the second name\n"
+    "after a minute, so that no backup job copies it. Stop chorad and\n"
     "rename it back before you start etcd:\n\n"
     "  mv member/snap/db.frozen member/snap/db\n\n"
     "If chorad starts here after etcd has run again, it imports etcd's data\n"
     "again, and keeps its earlier data in member/kv.stale.\n\n"
-    "Later, chorad renames the database to db.stale. etcd then exits with an\n"
-    "error such as \"failed to find database snapshot file\".\n";
+    "Once etcd can no longer start here, the database is named db.stale.\n"
+    "That can happen within seconds.\n" REPLACE_ADVICE;
 
 static const char retired_readme[] =
     "This data directory belongs to chorad, which imported it from etcd.\n\n"
     "  member/kv             the current data\n"
     "  member/wal            the WAL\n"
     "  member/snap/db.stale  etcd's database, without the writes since the\n"
-    "                        import; it can be deleted\n\n" BACKUP_AND_EXPORT
-    "Do not start etcd on this directory.\n";
+    "                        import; it can be deleted\n\n" BACKUP_ADVICE
+    "Do not start etcd on this directory.\n" REPLACE_ADVICE;
 
 static int read_note_file(const char *path, struct import_note *note,
                           struct errmsg *msg)
@@ -112,10 +111,15 @@ int import_note_write(const char *data_dir, const struct snapshot_info *info,
                            msg);
 }
 
+int import_write_stale_readme(const char *data_dir, struct errmsg *msg)
+{
+    return write_note_file(data_dir, DATA_README,
+                           mem_printf(retired_readme, data_dir), msg);
+}
+
 int import_note_end(const char *data_dir, struct errmsg *msg)
 {
-    int err = write_note_file(data_dir, DATA_README,
-                              mem_printf(retired_readme, data_dir), msg);
+    int err = import_write_stale_readme(data_dir, msg);
 
     return err < 0 ? err
                    : file_remove_durably(
@@ -128,7 +132,7 @@ void import_write_readme(const char *data_dir, const char *version,
     struct errmsg msg = {""};
     char *text = mem_printf(imported_readme, version,
                             info->version[0] ? info->version : "3.5 or older",
-                            info->index, data_dir, info->index);
+                            info->index, data_dir);
 
     if (write_note_file(data_dir, DATA_README, text, &msg) < 0)
         log_warn("failed to write the migration note in the data directory",

@@ -1,6 +1,6 @@
-/* Decides that etcd's database is stale. For a command, it is stale as soon as the store
- * has newer writes. A member renames it to db.stale only once etcd can no longer get those
- * writes from the WAL, or at startup if it was never imported or has a successor. */
+/* Treats etcd's database as stale. For a command, it is stale as soon as the store has newer
+ * writes. A member renames it to db.stale when etcd can no longer return (etcd_return.c), or at
+ * startup if it was never imported or has a successor. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -12,44 +12,48 @@
 
 /* ---- in a member ---- */
 
-static int leftover_rename_to_stale(const char *data_dir, const char *name,
-                                    struct errmsg *msg)
+/* Succeeds if the file is missing, because another thread may have renamed it. */
+static bool rename_to_stale(const char *data_dir, const char *name,
+                            const char *reason)
 {
     struct data_path from = data_path(data_dir, name);
     struct data_path to = etcd_files_unused_path(data_dir, DATA_ETCD_DB_STALE);
-    int err = file_rename_durably(from.text, to.text, msg);
+    struct errmsg msg = {""};
+    int err = file_rename_durably(from.text, to.text, &msg);
 
     if (err == 0)
         log_warn("renamed etcd's database, which is out of date; etcd can no "
                  "longer start from it",
-                 LOG_STR("from", from.text), LOG_STR("path", to.text),
+                 LOG_STR("reason", reason), LOG_STR("from", from.text),
+                 LOG_STR("path", to.text),
                  LOG_STR("remedy",
                          "take backups with `etcdctl snapshot save`; to return "
-                         "to etcd, use `chorad export`"));
-    return err;
-}
-
-static void retire_now(const char *data_dir, const char *name)
-{
-    struct errmsg msg = {""};
-
-    if (leftover_rename_to_stale(data_dir, name, &msg) < 0)
-        log_warn("failed to retire etcd's database",
-                 LOG_STR("error", msg.text));
+                         "to etcd, see README.chorad in the data directory"));
+    else if (err != ERR_NOTFOUND)
+        log_error("failed to rename etcd's database, which is out of date; do "
+                  "not start etcd on this directory",
+                  LOG_STR("reason", reason), LOG_STR("error", msg.text));
+    return err == 0 || err == ERR_NOTFOUND;
 }
 
 bool leftover_retire_at_startup(const char *data_dir, const struct leftover *db)
 {
     /* A note would make the next run of etcd here count as its return. */
     if (!db->was_imported) {
-        retire_now(data_dir, db->name);
+        (void)rename_to_stale(data_dir, db->name, "chorad has not imported it");
+        return true;
+    }
+    if (db->is_failed_rebuild) {
+        (void)rename_to_stale(data_dir, db->name,
+                              "etcd has failed to start here");
         return true;
     }
     /* If etcd is started while its database is named db.frozen, it can build a new
      * one from a complete WAL. db.frozen is then the older of the two. */
     if (file_exists(data_path(data_dir, DATA_ETCD_DB).text) &&
         file_exists(data_path(data_dir, DATA_ETCD_DB_FROZEN).text))
-        retire_now(data_dir, DATA_ETCD_DB_FROZEN);
+        (void)rename_to_stale(data_dir, DATA_ETCD_DB_FROZEN,
+                              "etcd has built a newer one");
     return false;
 }
 
@@ -66,30 +70,38 @@ static int remove_empty_leftover(const char *data_dir,
     return file_remove_durably(path.text, msg);
 }
 
-/* Returns whether etcd's database is to become db.stale. A file that has
- * changed since the note was written is left for the next startup. The file
- * also stays while there is a received snapshot at `wal_start`, because etcd
- * can continue from that snapshot. */
-static bool is_due_for_rename(const char *data_dir, const struct leftover *db,
-                              uint64_t wal_start)
+/* A file that has changed since the note was written is left for the next startup. */
+static bool is_imported_file(const struct leftover *db)
 {
-    return db->note.exists && !db->is_snapshot &&
-           (!db->is_readable || db->info.index == db->note.index) &&
-           db->note.index < wal_start &&
-           !etcd_files_has_received_at(data_dir, wal_start);
+    return db->exists && !db->is_empty && !db->is_snapshot &&
+           (!db->is_readable || db->info.index == db->note.index);
 }
 
-bool import_allows_older_etcd(const struct cluster *cluster)
+bool etcd_return_end(const char *data_dir, const char *reason)
 {
-    const char *text = cluster != NULL ? cluster_version(cluster) : NULL;
-    struct cluster_semver version;
+    struct errmsg msg = {""};
+    struct leftover db;
+    bool is_renamed = true;
+    int err = leftover_read(data_dir, &db, &msg);
 
-    return text == NULL || cluster_semver_read(text, &version) < 0 ||
-           cluster_semver_compare(version, (struct cluster_semver){3, 7, 0}) <
-               0;
+    if (err == 0 && (!db.note.exists || db.is_stale))
+        return true;
+    if (err == 0 && is_imported_file(&db)) {
+        CHECK(!leftover_is_foreign(&db, 0)); /* invariant 2 */
+        is_renamed = rename_to_stale(data_dir, db.name, reason);
+    }
+    /* This file may have got its name just now, or be hidden behind another one. */
+    if (is_renamed &&
+        file_exists(data_path(data_dir, DATA_ETCD_DB_FROZEN).text))
+        is_renamed = rename_to_stale(data_dir, DATA_ETCD_DB_FROZEN, reason);
+    if (err == 0 && is_renamed)
+        err = import_write_stale_readme(data_dir, &msg);
+    if (err < 0)
+        log_warn("failed to retire etcd's database",
+                 LOG_STR("error", msg.text));
+    return is_renamed && err == 0;
 }
 
-/* The note is removed last, so the next call completes an interrupted one. */
 void import_retire(const char *data_dir, uint64_t wal_start)
 {
     struct errmsg msg = {""};
@@ -102,14 +114,8 @@ void import_retire(const char *data_dir, uint64_t wal_start)
         if (err == 0)
             err = leftover_read(data_dir, &db, &msg);
     }
-    if (err == 0 && db.exists) {
-        if (!is_due_for_rename(data_dir, &db, wal_start))
-            return;
-        CHECK(!leftover_is_foreign(&db, 0)); /* invariant 2 */
-        CHECK(db.info.index < wal_start);    /* invariant 3 */
-        err = leftover_rename_to_stale(data_dir, db.name, &msg);
-    }
-    if (err == 0 && db.note.exists)
+    if (err == 0 && db.note.exists &&
+        (!db.exists || (db.is_stale && db.note.index < wal_start)))
         err = import_note_end(data_dir, &msg);
     if (err < 0)
         log_warn("failed to retire etcd's database",

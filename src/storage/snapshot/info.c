@@ -1,4 +1,4 @@
-/* Reads the consistent index, term and storage version of a bbolt snapshot. */
+/* Reads the consistent index, term and versions of a bbolt snapshot. */
 #include "internal.h"
 
 #include "chorad/base/be.h"
@@ -8,6 +8,14 @@ static bool is_named(struct bytes key, const char *name)
     return bytes_cmp(key, bytes_of(name, strlen(name))) == 0;
 }
 
+static void take_version(char *version, struct bytes value)
+{
+    if (value.len > SNAPSHOT_VERSION_MAX)
+        return;
+    memset(version, 0, SNAPSHOT_VERSION_MAX + 1);
+    memcpy(version, value.data, value.len);
+}
+
 /* A record with an unexpected length counts as missing. */
 void info_take(struct snapshot_info *info, struct bytes key, struct bytes value)
 {
@@ -15,30 +23,38 @@ void info_take(struct snapshot_info *info, struct bytes key, struct bytes value)
         info->index = be_get_u64(value.data);
     } else if (is_named(key, "term") && value.len == 8) {
         info->term = be_get_u64(value.data);
-    } else if (is_named(key, "storageVersion") &&
-               value.len <= SNAPSHOT_VERSION_MAX) {
-        memset(info->version, 0, sizeof(info->version));
-        memcpy(info->version, value.data, value.len);
+    } else if (is_named(key, "storageVersion")) {
+        take_version(info->version, value);
     }
 }
 
-static int only_meta(void *arg, struct bytes name)
+static int only_metadata(void *arg, struct bytes name)
 {
     (void)arg;
-    return is_named(name, "meta") ? 0 : BBOLT_SKIP;
+    return is_named(name, "meta") || is_named(name, "cluster") ? 0 : BBOLT_SKIP;
 }
 
+/* The two buckets have no key in common. */
 static int take_meta_record(void *arg, struct bytes key, struct bytes value)
 {
-    info_take(arg, key, value);
+    static const char enabled[] = "\"enabled\":true";
+    struct snapshot_info *info = arg;
+
+    if (is_named(key, "clusterVersion"))
+        take_version(info->cluster_version, value);
+    else if (is_named(key, "downgrade"))
+        info->is_downgrading =
+            memmem(value.data, value.len, enabled, strlen(enabled)) != NULL;
+    else
+        info_take(info, key, value);
     return 0;
 }
 
-/* Skips all buckets but meta, so that it is fast for an image of any size. */
+/* Skips all buckets but meta and cluster, so that it is fast for an image of any size. */
 int snapshot_info_read(const struct snapshot_file *file,
                        struct snapshot_info *info, struct errmsg *msg)
 {
-    struct bbolt_visitor visitor = {only_meta, take_meta_record, info};
+    struct bbolt_visitor visitor = {only_metadata, take_meta_record, info};
     struct source source;
     struct bbolt_info image;
     int err = snapshot_source_open(&source, file, msg);

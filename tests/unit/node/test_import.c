@@ -630,21 +630,30 @@ static bool has_file(const struct dirs *d, const char *name)
     return found;
 }
 
-static void renamed_once_etcd_cannot_continue(void **state)
+/* The note lets a lost store be rebuilt, so it stays until the WAL begins after the database. */
+static void the_note_outlasts_the_rename(void **state)
 {
     struct dirs *d = *state;
 
     make_log(d, 4, 8);
     make_database(d, "member/snap/db", 6, "3.7.0");
     take(d);
+    assert_true(etcd_return_end(d->root, "test"));
     import_retire(d->root, 6);
-    make_database(d, "member/snap/0000000000000007.snap.db", 7, "3.7.0");
-    import_retire(d->root, 7);
-    assert_true(has_file(d, "member/snap/db"));
-    import_retire(d->root, 8);
+    assert_int_equal(file_remove_tree(d->kv, NULL), 0);
+    take(d);
+    assert_int_equal(look(d).index, 6);
     assert_false(has_file(d, "member/snap/db"));
+    assert_true(has_file(d, "member/imported"));
+    import_retire(d->root, 7);
     assert_true(has_file(d, "member/snap/db.stale"));
     assert_false(has_file(d, "member/imported"));
+}
+
+static void end_return(struct dirs *d)
+{
+    assert_true(etcd_return_end(d->root, "test"));
+    import_retire(d->root, 100);
 }
 
 /* etcd can advance its database to the end of the WAL, and do nothing else. */
@@ -658,12 +667,12 @@ static void a_replaced_database_is_refused(void **state)
     for (uint64_t index = 5; index <= 9; index += 4) {
         make_database(d, "member/snap/db", index, "3.7.0");
         assert_int_equal(import_run(&d->config, &d->msg), ERR_EXISTS);
-        import_retire(d->root, 100);
+        end_return(d);
         assert_true(has_file(d, "member/snap/db"));
     }
     make_database(d, "member/snap/db", 8, "3.7.0");
     take(d);
-    import_retire(d->root, 9);
+    end_return(d);
     assert_false(has_file(d, "member/snap/db"));
 }
 
@@ -766,12 +775,12 @@ static void a_database_without_a_note(void **state)
     make_log(d, 4, 8);
     make_database(d, "member/snap/db", 6, "3.7.0");
     take(d);
-    import_retire(d->root, 7);
+    end_return(d);
     remove_file(d, "README.chorad");
     make_database(d, "member/snap/db", 2, NULL);
     take(d);
     assert_int_equal(look(d).index, 6);
-    import_retire(d->root, 7);
+    end_return(d);
     assert_false(has_file(d, "member/snap/db"));
     assert_true(has_file(d, "member/snap/db.stale"));
     assert_true(has_file(d, "member/snap/db.stale.1"));
@@ -876,7 +885,7 @@ int main(void)
         TEST(a_damaged_database),
         TEST(a_start_that_was_cut_off),
         TEST(a_note_is_left),
-        TEST(renamed_once_etcd_cannot_continue),
+        TEST(the_note_outlasts_the_rename),
         TEST(a_replaced_database_is_refused),
         TEST(a_store_beyond_the_quota),
         TEST(a_continued_database_beyond_the_quota),
