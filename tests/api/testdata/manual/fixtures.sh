@@ -155,6 +155,16 @@ debian_etcd_cluster() {
     voters 3
 }
 
+# stale_trial HOST: switches that member of debian_etcd_cluster to chorad, and lets it lead. The tests in
+# tests/api/migration bring about the rename, which would take thousands of writes here.
+stale_trial() {
+    on "$1" 'systemctl disable --now etcd
+        systemctl enable --now chorad
+        mv /var/lib/etcd/default/member/snap/db{,.stale}'
+    leads "$1"
+    eventually on "$1" 'etcdctl put /stale from-chorad'
+}
+
 # Three control-plane nodes with kubeadm's manifest, file layout and etcd 3.5.
 kubeadm_cluster() {
     local i certs=$SANDBOX/certs pki
