@@ -21,46 +21,7 @@ import (
 	"chorad.tests/api/ledger"
 )
 
-// builtFaultLibrary holds the library's bytes, so that it is compiled once.
-var builtFaultLibrary struct {
-	sync.Mutex
-	image []byte
-}
-
-// faultLibrary compiles tests/faults/faultio.c, which makes calls of a process
-// fail: see its head for the environment that it takes.
-func faultLibrary(t *testing.T) string {
-	t.Helper()
-	if harness.Sanitized() {
-		t.Skip("a sanitizer's runtime has to be loaded first")
-	}
-	if !harness.IsChorad(harness.Chorad(t)) {
-		t.Skip("etcd makes its system calls without the C library")
-	}
-	cc, err := exec.LookPath("cc")
-	if err != nil {
-		t.Skip("no C compiler for the library that makes calls fail")
-	}
-	library := filepath.Join(harness.TempDir(t), "libfaultio.so")
-	built := &builtFaultLibrary
-	built.Lock()
-	defer built.Unlock()
-	if built.image != nil {
-		return harness.WriteFile(t, library, string(built.image), 0o755)
-	}
-	source := func(name string) string {
-		return filepath.Join(harness.Root(), "tests", "faults", name)
-	}
-	r := harness.Command(t, time.Minute, "", nil, cc, "-std=gnu11", "-O1",
-		"-shared", "-fPIC", "-D_GNU_SOURCE", "-pthread", "-o", library,
-		source("faultio.c"), source("power.c"), "-ldl")
-	if r.Code != 0 {
-		t.Fatal(r.Stderr)
-	}
-	built.image, err = os.ReadFile(library)
-	harness.Must(t, err)
-	return library
-}
+func faultLibrary(t *testing.T) string { return harness.FaultLibrary(t) }
 
 // fault is what happens to the nth call that matches.
 type fault struct {
