@@ -58,7 +58,7 @@ target_include_directories(curl_client SYSTEM PUBLIC ${CURL_INCLUDE_DIRS})
 chorad_group(consensus)
 chorad_module(raft base)
 chorad_module(raftpb raft base)
-chorad_module(wal raftpb raft base proto)
+chorad_module(wal raftpb raft base proto HEADERS chorad/wal.h chorad/wal_breaks.h)
 chorad_module(peer http1 tls raftpb raft base PkgConfig::UV resolv)
 
 chorad_group(storage)
@@ -90,6 +90,7 @@ chorad_module(audit logrotate mvcc codec json)
 chorad_module(quota_fit base)
 chorad_module(etcd_files data_dir snapshot cluster request wal)
 chorad_module(identity data_dir base)
+chorad_module(continuity identity cluster wal)
 chorad_module(recovery identity json)
 chorad_module(pki credentials tls base)
 chorad_module(admin client cluster space proto)
@@ -142,7 +143,7 @@ chorad_module(node_backup node_members backup_io filter snapshot
 chorad_module(node_peer_api node_leases node_tokens node_repair node_rejoin node_backup json
   DIR peer_api HEADERS node/peer_api.h)
 chorad_module(node_startup node_repair node_rejoin node_maintenance node_backup
-  import recovery DIR startup HEADERS node/startup.h)
+  import continuity recovery DIR startup HEADERS node/startup.h)
 chorad_module(node node_peer_api node_startup node_backup DIR .)
 
 # services_call is shared by all gRPC services; services registers them.
@@ -180,7 +181,7 @@ chorad_module(app config next_start listener services routes console node peer t
 # One folder for each family of commands. tool has the table that dispatches to them.
 chorad_module(cli config client snapshot json managed
   HEADERS cmd/cli.h cmd/connection.h)
-chorad_module(offline cli config auth mvcc alarm cluster wal identity import
+chorad_module(offline cli config auth mvcc alarm cluster wal continuity import
   HEADERS cmd/offline.h cmd/restore.h)
 chorad_module(cmd_hashkv offline DIR hashkv HEADERS cmd/hashkv.h)
 chorad_module(cmd_defrag offline DIR defrag HEADERS cmd/defrag.h)

@@ -12,11 +12,14 @@ struct check {
     bool quiet;    /* collect problems without printing them */
     /* Only warn of inconsistencies that etcd's data can have, and that a member accepts. */
     bool lenient;
+    /* A lost store is no problem if the WAL can rebuild it. */
+    bool accepts_lost_store;
     struct place place;
     char **problems; /* the first CHECK_REPORTED_MAX */
     uint64_t n;
     uint64_t warnings;
     bool is_store_sound;
+    bool is_store_lost;
     struct progress_meter meter;
 
     /* What was found, for the result. */
@@ -28,7 +31,6 @@ struct check {
     uint64_t last_entry;
     uint64_t commit;
     uint64_t applied;
-    uint64_t applied_term;
 };
 
 /* Runs all checks on the directory that `options` names. An error means that

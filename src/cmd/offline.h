@@ -2,6 +2,7 @@
 #ifndef CHORAD_CMD_OFFLINE_H
 #define CHORAD_CMD_OFFLINE_H
 
+#include "chorad/continuity.h"
 #include "chorad/etcd_files.h"
 #include "chorad/store.h"
 #include "chorad/wal.h"
@@ -38,6 +39,16 @@ int place_finish(const char *dir, struct errmsg *msg);
  * which is NULL after an error. */
 int tool_make_temp_dir(const char *purpose, char **dir, struct errmsg *msg);
 
+/* ---- a member's store and its WAL ---- */
+
+/* As place_open, but ERR_NOTFOUND if the store is lost. It creates no empty one. */
+int place_open_existing(struct place *place, const struct options *options,
+                        struct errmsg *msg);
+/* Decides whether `log`, from place->wal_dir, continues the store. A store that is not open
+ * counts as empty. `revision` is as in struct continuity_store. */
+struct continuity place_continuity(const struct place *place, uint64_t revision,
+                                   const struct wal_contents *log);
+
 /* ---- a member's database, which is only read ---- */
 
 struct database {
@@ -47,6 +58,8 @@ struct database {
     char *wal_dir; /* the default one */
     char *snap_dir;
     bool is_file; /* the path names the file, not a directory */
+    bool
+        is_lost; /* the data directory has a WAL or member/kv, but not the file */
     int lock;
 };
 
@@ -56,6 +69,9 @@ bool database_is_meant(const char *path);
  * its member/kv/. Keeps members from starting on it. ERR_BUSY if one is running. Call
  * database_close even after an error. */
 int database_open(struct database *db, const char *path, struct errmsg *msg);
+/* The same, but also accepts a data directory that has lost the file. */
+int database_open_lost(struct database *db, const char *path,
+                       struct errmsg *msg);
 /* Copies the file into the new directory `kv_dir`, and verifies every page and record of
  * the copy. */
 int database_copy(const struct database *db, const char *kv_dir, bool progress,

@@ -73,12 +73,13 @@ void check_store(struct check *c)
 {
     struct store_config config = {.dir = c->place.kv_dir};
     struct errmsg msg = {""};
+    uint64_t term;
 
     if (store_open(&config, &c->place.store, &msg) < 0) {
         check_found(c, "%s", msg.text);
         return;
     }
-    store_consistent_index(c->place.store, &c->applied, &c->applied_term);
+    store_consistent_index(c->place.store, &c->applied, &term);
     check_keys(c);
     check_buckets(c);
 }
@@ -96,12 +97,15 @@ int check_directory(struct check *c, const struct options *options,
         return err;
     /* LMDB does not validate pages and can crash on a damaged one, so chorad's
      * own reader verifies them first. */
-    sound = check_pages(c);
+    c->is_store_lost = continuity_store_is_lost(c->place.kv_dir);
+    sound = !c->is_store_lost && check_pages(c);
     /* store_open takes the lock itself, and fails if a member has started in
      * between. */
     (void)close(lock);
     if (sound)
         check_store(c);
+    if (c->is_store_lost && !c->accepts_lost_store)
+        check_found(c, "%s/data.mdb is missing or empty", c->place.kv_dir);
     c->is_store_sound = c->n == 0;
     /* The WAL is checked even if the store is damaged, because it is stored
      * separately and may allow a repair. */

@@ -92,10 +92,10 @@ static void check_whole_log(struct check *c)
     wal_contents_close(&log);
 }
 
-/* Checks the store's applied index and term against the WAL, which is read from
- * its newest snapshot on. */
+/* Reads the WAL from its newest snapshot record on, as startup does. */
 static void check_store_fits(struct check *c)
 {
+    struct continuity found;
     struct errmsg msg = {""};
     struct wal_contents log;
 
@@ -104,8 +104,9 @@ static void check_store_fits(struct check *c)
         check_found(c, "%s", msg.text);
         return;
     }
-    if (wal_contents_check_applied(&log, c->applied, c->applied_term, &msg) < 0)
-        check_found(c, "%s", msg.text);
+    found = place_continuity(&c->place, (uint64_t)c->revision, &log);
+    if (found.verdict != CONTINUITY_HOLDS)
+        check_found(c, "%s", found.reason.text);
     wal_contents_close(&log);
 }
 
@@ -122,7 +123,7 @@ void check_wal(struct check *c)
         return;
     }
     check_whole_log(c);
-    /* The comparison needs an undamaged WAL and an open store. */
-    if (c->n == before && c->place.store != NULL)
+    /* The comparison needs an undamaged WAL and an undamaged store. */
+    if (c->n == before && (c->place.store != NULL || c->is_store_lost))
         check_store_fits(c);
 }

@@ -13,7 +13,7 @@ int defrag_run(const struct options *options)
 {
     struct errmsg msg = {""};
     struct place place;
-    int err = place_open(&place, options, &msg);
+    int err = place_open_existing(&place, options, &msg);
 
     if (err == 0)
         err = data_layout_check_store_file(place.data_dir, &msg);

@@ -7,6 +7,7 @@
 #include "chorad/cluster.h"
 #include "chorad/data_dir.h"
 #include "chorad/identity.h"
+#include "chorad/mvcc.h"
 #include "chorad/raft.h"
 
 #include <errno.h>
@@ -192,6 +193,32 @@ static int export_identity(struct export *e)
 
 /* ---- the command ---- */
 
+/* Building the index reads all records, so it is done only if the decision needs the
+ * revision. The store is read-only afterwards. */
+static int check_exported_log(struct export *e, uint64_t term)
+{
+    struct mvcc_config config = {.only_reads = true};
+    struct continuity found;
+    struct mvcc *mvcc;
+    uint64_t revision = 0;
+
+    if (term == WAL_RESTORE_TERM) {
+        int err = mvcc_open(e->place.store, &config, NULL, NULL, &mvcc, e->msg);
+
+        if (err < 0)
+            return err;
+        revision = (uint64_t)mvcc_revision(mvcc);
+        store_stop(e->place.store);
+        mvcc_close(mvcc);
+    }
+    found = place_continuity(&e->place, revision, &e->log);
+    if (found.verdict == CONTINUITY_HOLDS)
+        return 0;
+    return err_set(e->msg, ERR_CORRUPT,
+                   "the WAL in %s does not match the store in %s: %s",
+                   e->place.wal_dir, e->place.kv_dir, found.reason.text);
+}
+
 static int export_all(struct export *e)
 {
     struct data_path snap = data_path(e->options->to, DATA_NEW_SNAP);
@@ -201,13 +228,9 @@ static int export_all(struct export *e)
 
     e->path = data_path(e->options->to, DATA_NEW_ETCD_DB);
     store_consistent_index(e->place.store, &applied, &term);
-    /* Nothing is written unless the WAL continues from the store's last applied
-     * entry. Otherwise the export could lack entries. */
-    err = wal_contents_check_applied(&e->log, applied, term, e->msg);
+    err = check_exported_log(e, term);
     if (err < 0)
-        return err_wrap(e->msg, err,
-                        "the WAL in %s does not match the store in %s",
-                        e->place.wal_dir, e->place.kv_dir);
+        return err;
     err = place_prepare(e->options->to, e->msg);
     if (err < 0)
         return err;
@@ -233,7 +256,7 @@ int export_run(const struct options *options)
 {
     struct errmsg msg = {""};
     struct export e = {.options = options, .msg = &msg};
-    int err = place_open(&e.place, options, &msg);
+    int err = place_open_existing(&e.place, options, &msg);
 
     if (err == 0 && (options->to == NULL || options->to[0] == '\0'))
         err = err_set(&msg, ERR_INVALID, "--to is required");

@@ -31,6 +31,11 @@ static int hash_opened_store(struct store *store, const char *snap_dir,
     err = mvcc_hash_kv(mvcc, rev, out);
     if (err < 0)
         (void)err_set(msg, err, "%s", err_text(err));
+    /* Earlier releases leave an empty store in the place of a lost one. */
+    if (snap_dir != NULL && index == 0 && mvcc_revision(mvcc) == 1)
+        err = err_set(msg, ERR_NOTFOUND,
+                      "the database holds no data; use another member's data "
+                      "or a backup");
     /* mvcc_close requires that the flush thread has stopped. */
     store_stop(store);
     mvcc_close(mvcc);
@@ -47,7 +52,7 @@ static int hash_dir(const struct options *options, struct mvcc_hash *out,
     int err;
 
     at.data_dir = options->args[0];
-    err = place_open(&place, &at, msg);
+    err = place_open_existing(&place, &at, msg);
     if (err == 0)
         err = hash_opened_store(place.store,
                                 data_path(at.data_dir, DATA_SNAP).text,

@@ -24,15 +24,22 @@ bool database_is_meant(const char *path)
     return names_directory(path) || store_is_file(path);
 }
 
+/* etcd's database counts only if chorad has not imported it, because it is out of date
+ * afterwards. */
+static bool is_etcd_data_dir(const char *dir)
+{
+    bool has_store = false;
+
+    (void)data_store_exists(data_path(dir, DATA_STORE).text, &has_store, NULL);
+    return !has_store && file_exists(data_path(dir, DATA_ETCD_DB).text) &&
+           !file_exists(data_path(dir, DATA_README).text);
+}
+
 static int no_database_in(const char *dir, struct errmsg *msg)
 {
     struct data_path etcd = data_path(dir, DATA_ETCD_DB);
 
-    /* etcd's database is suggested only if chorad has not imported it, because
-     * it is out of date afterwards. */
-    if (file_exists(etcd.text) &&
-        !names_directory(data_path(dir, DATA_STORE).text) &&
-        !file_exists(data_path(dir, DATA_README).text))
+    if (is_etcd_data_dir(dir))
         return err_set(msg, ERR_NOTFOUND,
                        "%s is an etcd data directory; start chorad on it to "
                        "import it, or pass its database, %s, which lacks the "
@@ -66,6 +73,23 @@ static int find_database_file(struct database *db, const char *path,
             return err;
     }
     return no_database_in(path, msg);
+}
+
+/* Finds the directories of a member that has lost its store's file. */
+static bool find_lost_database(struct database *db, const char *dir)
+{
+    struct data_path kv_dir = data_path(dir, DATA_STORE);
+
+    if (is_etcd_data_dir(dir) ||
+        (!names_directory(kv_dir.text) &&
+         !names_directory(data_path(dir, DATA_WAL).text)))
+        return false;
+    db->is_lost = true;
+    db->file = mem_strdup(data_path(dir, DATA_STORE_FILE).text);
+    db->kv_dir = mem_strdup(kv_dir.text);
+    db->wal_dir = mem_strdup(data_path(dir, DATA_WAL).text);
+    db->snap_dir = mem_strdup(data_path(dir, DATA_SNAP).text);
+    return true;
 }
 
 /* kv_dir, which has the lock, is found with links resolved. wal/ and snap/ are
@@ -118,6 +142,18 @@ int database_open(struct database *db, const char *path, struct errmsg *msg)
     if (err == 0 &&
         file_is_same(db->file, data_path(db->kv_dir, "data.mdb").text))
         err = store_lock_shared(db->kv_dir, &db->lock, msg);
+    return err == ERR_BUSY ? database_in_use(db, msg) : err;
+}
+
+int database_open_lost(struct database *db, const char *path,
+                       struct errmsg *msg)
+{
+    int err = database_open(db, path, msg);
+
+    if (err != ERR_NOTFOUND || db->file != NULL ||
+        !find_lost_database(db, path))
+        return err;
+    err = store_lock_shared(db->kv_dir, &db->lock, msg);
     return err == ERR_BUSY ? database_in_use(db, msg) : err;
 }
 

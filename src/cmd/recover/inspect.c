@@ -147,7 +147,9 @@ int recover_inspect(struct check *c, const struct options *options,
     bool has_wal = false;
     int err;
 
-    *c = (struct check){.progress = options->progress, .quiet = true};
+    *c = (struct check){.progress = options->progress,
+                        .quiet = true,
+                        .accepts_lost_store = true};
     err = check_directory(c, options, msg);
     if (err == 0)
         err = wal_exists(c->place.wal_dir, &has_wal, msg);
@@ -167,10 +169,14 @@ int recover_inspect(struct check *c, const struct options *options,
         return err;
     *report = (struct recovery_report){.applied = c->applied,
                                        .revision = (uint64_t)c->revision};
+    if (c->is_store_lost)
+        report->revision = 1;
     if (c->place.store != NULL)
         inspect_stored_members(c, report);
     inspect_log(c, report);
     inspect_identity(c, report);
+    /* As at startup: no store shows whether the WAL has lost its tail. */
+    report->identity.wal_unchecked |= c->is_store_lost;
     if (recovery_find_member(report, report->member_id) == NULL)
         check_found(c, "this member was removed from the cluster, or has not "
                        "finished joining it");

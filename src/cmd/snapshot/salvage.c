@@ -6,6 +6,7 @@
 
 #include "chorad/alarm.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/file.h"
 #include "chorad/data_dir.h"
 
 #include <inttypes.h>
@@ -13,11 +14,55 @@
 #include <stdlib.h>
 #include <string.h>
 
+static void cut_last_name(char *path, const char *name)
+{
+    size_t len = strlen(path);
+
+    while (len > 1 && path[len - 1] == '/')
+        path[--len] = '\0';
+    if (len > strlen(name) && strcmp(path + len - strlen(name), name) == 0)
+        path[len - strlen(name)] = '\0';
+}
+
+/* The source may also be a data directory's member or member/kv. */
+static struct data_path source_data_dir(const struct restore_request *request)
+{
+    struct data_path dir;
+
+    (void)snprintf(dir.text, sizeof(dir.text), "%s", request->from);
+    cut_last_name(dir.text, "/" DATA_STORE);
+    cut_last_name(dir.text, "/" DATA_MEMBER);
+    return dir;
+}
+
+/* A file is restored without its WAL, so the layout around it does not matter. */
+static int check_source_layout(const struct restore_request *request,
+                               struct errmsg *msg)
+{
+    struct data_path dir = source_data_dir(request);
+    bool is_own = request->host_data_dir != NULL &&
+                  file_is_same(dir.text, request->host_data_dir);
+
+    return store_is_file(request->from)
+               ? 0
+               : data_layout_check(dir.text,
+                                   is_own ? request->host_wal_dir : NULL, msg);
+}
+
 static int open_salvaged(void *arg, struct errmsg *msg)
 {
     struct salvage *s = arg;
-    int err = database_open(&s->db, s->request->from, msg);
+    int err = check_source_layout(s->request, msg);
 
+    if (err == 0)
+        err = database_open_lost(&s->db, s->request->from, msg);
+    if (err == 0 && !s->db.is_lost && !s->db.is_file &&
+        continuity_store_is_lost(s->db.kv_dir))
+        return err_set(msg, ERR_NOTFOUND,
+                       "%s is empty and holds no data; use another member's "
+                       "data or a backup, or delete the file to restore from "
+                       "the WAL alone",
+                       s->db.file);
     if (err == 0)
         err = salvage_find_wal(s, msg);
     if (err < 0 || s->request->skip_hash_check)
@@ -83,15 +128,31 @@ static uint64_t salvage_origin(const struct salvage *s)
     return prng_next(&mix) | UINT64_C(1) << 63;
 }
 
+/* An empty database stands for a lost one. The WAL's first entries alone would give a state
+ * of long ago, which is of use only if it has keys and the rest of the WAL is damaged. */
+static int check_has_data(const struct salvage *s, struct errmsg *msg)
+{
+    if (s->replayed < s->index ||
+        (s->index > 0 && s->wal == SALVAGE_WAL_SOUND) ||
+        (s->revision > 1 && s->wal_end == 0))
+        return 0;
+    return err_set(msg, ERR_NOTFOUND,
+                   "%s holds no data, and no WAL has all entries to rebuild "
+                   "it; use another member's data or a backup",
+                   s->db.file);
+}
+
 static int build_salvaged(void *arg, const char *dir,
                           struct restore_edits *edits, struct errmsg *msg)
 {
     struct salvage *s = arg;
     struct data_path kv_dir = data_path(dir, DATA_NAME_STORE);
     uint64_t bump = s->request->bump_revision;
-    int err = database_copy(&s->db, kv_dir.text, s->request->progress, msg);
+    int err = s->db.is_lost ? 0
+                            : database_copy(&s->db, kv_dir.text,
+                                            s->request->progress, msg);
 
-    if (err == 0)
+    if (err == 0 && !s->db.is_lost)
         err = check_salvaged(s, kv_dir.text, msg);
     if (err == 0)
         err = salvage_replay(s, kv_dir.text, msg);
@@ -105,12 +166,9 @@ static int build_salvaged(void *arg, const char *dir,
             msg, ERR_INVALID,
             "%.440s. To restore the older data, pass data.mdb itself",
             msg->text);
-    /* A member that has lost its database creates an empty one at startup. */
-    if (s->index == 0)
-        return err_set(
-            msg, ERR_NOTFOUND,
-            "%s holds no data; use another member's data or a backup",
-            s->db.file);
+    err = check_has_data(s, msg);
+    if (err < 0)
+        return err;
     if (bump > INT64_MAX - s->revision)
         return err_set(msg, ERR_INVALID,
                        "--bump-revision: revision %" PRIu64
@@ -200,6 +258,9 @@ int salvage_restore(const struct restore_request *request, struct errmsg *msg)
 
     if (err == 0)
         print_salvaged(&s, request->hook != NULL);
+    /* `cluster restore` names the old data itself. */
+    if (err < 0 && request->hook == NULL && s.replayed == s.index)
+        (void)data_old_mention(source_data_dir(request).text, err, msg);
     database_close(&s.db);
     return err;
 }

@@ -14,74 +14,75 @@
 struct wal_salvage {
     struct salvage *s;
     struct replay *replay;
-    uint64_t commit; /* of an intact WAL */
+    /* Both are known only from an intact WAL. */
+    uint64_t commit;
+    uint64_t member_id;
     struct errmsg *msg;
 };
+
+/* The replay skips membership changes, so each one is assumed to have added a voter, except
+ * the one with which this member has founded the cluster. */
+static bool may_add_other_voter(const struct wal_salvage *w,
+                                const struct raft_entry *entry)
+{
+    struct raft_conf_change cc;
+
+    return entry->type != RAFT_ENTRY_NORMAL &&
+           (entry->index > 1 ||
+            raft_conf_change_decode(&cc, entry->type, entry->data, entry->len) <
+                0 ||
+            cc.change_count != 1 || cc.changes[0].node_id != w->member_id);
+}
 
 static int salvage_entry(struct wal_salvage *w, const struct raft_entry *entry)
 {
     w->s->index = entry->index;
     w->s->term = entry->term;
-    /* The replay skips membership changes, so each one is assumed to have added
-     * a voter. */
-    w->s->has_other_voters |= entry->type != RAFT_ENTRY_NORMAL;
+    w->s->has_other_voters |= may_add_other_voter(w, entry);
     return replay_apply(w->replay, entry, w->msg);
 }
 
-enum kinship { KINSHIP_UNKNOWN, KINSHIP_RELATED, KINSHIP_UNRELATED };
-
 /* Compares the identity files of the store and of a WAL. */
-static enum kinship wal_kinship(const struct database *db, const char *wal_dir)
+static bool is_unrelated_wal(const struct database *db, const char *wal_dir)
 {
     struct identity of_store;
     struct identity of_wal;
 
-    if (identity_read_file(db->kv_dir, 0, &of_store, NULL) != 0 ||
-        identity_read_file(wal_dir, 0, &of_wal, NULL) != 0 || of_store.n == 0)
-        return KINSHIP_UNKNOWN;
-    return identity_is_related(&of_wal, &of_store) ? KINSHIP_RELATED
-                                                   : KINSHIP_UNRELATED;
+    return identity_read_file(db->kv_dir, 0, &of_store, NULL) == 0 &&
+           identity_read_file(wal_dir, 0, &of_wal, NULL) == 0 &&
+           of_store.n > 0 && !identity_is_related(&of_wal, &of_store);
+}
+
+static bool is_hosts_store(const struct salvage *s)
+{
+    const char *host = s->request->host_data_dir;
+
+    return s->db.is_lost ? file_is_same(s->request->from, host)
+                         : file_is_same(s->db.file,
+                                        data_path(host, DATA_STORE_FILE).text);
 }
 
 int salvage_find_wal(struct salvage *s, struct errmsg *msg)
 {
     const struct restore_request *request = s->request;
+    struct data_path dir;
     bool exists;
     int err;
 
-    if (request->host_wal_dir == NULL || s->db.wal_dir == NULL ||
-        !file_is_same(s->db.file,
-                      data_path(request->host_data_dir, DATA_STORE_FILE).text))
+    if (request->host_data_dir == NULL || !is_hosts_store(s))
         return 0;
-    err = wal_exists(request->host_wal_dir, &exists, msg);
-    if (err == 0 && exists &&
-        wal_kinship(&s->db, request->host_wal_dir) != KINSHIP_UNRELATED) {
+    dir = data_wal_path(request->host_data_dir, request->host_wal_dir);
+    err = wal_exists(dir.text, &exists, msg);
+    if (err == 0 && exists && !is_unrelated_wal(&s->db, dir.text)) {
         free(s->db.wal_dir);
-        s->db.wal_dir = mem_strdup(request->host_wal_dir);
+        s->db.wal_dir = mem_strdup(dir.text);
     }
     return err;
 }
 
-/* Returns whether the WAL belongs to this database. A matching term does not
- * prove that, because two clusters can have the same term at an index, and even
- * the same IDs. If either identity file is missing, as in chorad 0.1, the only
- * check is that the store lists the WAL's member. `log` is NULL if the WAL is
- * damaged. */
-static bool is_own_wal(const struct wal_salvage *w,
-                       const struct wal_contents *log)
-{
-    enum kinship kinship = wal_kinship(&w->s->db, w->s->db.wal_dir);
-
-    if (kinship != KINSHIP_UNKNOWN)
-        return kinship == KINSHIP_RELATED;
-    return log != NULL &&
-           (w->s->index == 0 || cluster_find(replay_cluster(w->replay),
-                                             log->metadata.node_id) != NULL);
-}
-
-/* Applies committed entries until one cannot be read. This needs no snapshot record, and
+/* Applies committed entries up to `last`, or until one cannot be read. This needs no snapshot record, and
  * no segment before the one with the store's last entry, whose term must match. */
-static int salvage_readable(struct wal_salvage *w)
+static int salvage_readable(struct wal_salvage *w, uint64_t last)
 {
     const struct salvage *s = w->s;
     struct wal_cursor *cursor =
@@ -89,8 +90,9 @@ static int salvage_readable(struct wal_salvage *w)
     struct raft_entry entry;
     int err = 0;
 
-    while (err == 0 && wal_cursor_next(cursor, (struct wal_position){0}, &entry,
-                                       NULL) == 0) {
+    while (err == 0 && s->index < last &&
+           wal_cursor_next(cursor, (struct wal_position){0}, &entry, NULL) ==
+               0) {
         if (entry.index > s->index)
             err = salvage_entry(w, &entry);
         else if (entry.term != s->term)
@@ -124,26 +126,58 @@ static int salvage_contents(struct wal_salvage *w,
     return wal_contents_visit(log, &visit, w->msg);
 }
 
+/* `log` is NULL if the WAL is damaged. */
+static struct continuity salvage_continuity(const struct wal_salvage *w,
+                                            const struct wal_contents *log)
+{
+    const struct salvage *s = w->s;
+    struct identity copy;
+    bool has_copy = identity_read_file(s->db.kv_dir, 0, &copy, NULL) == 0;
+    const struct continuity_store store = {has_copy ? &copy : NULL,
+                                           {s->index, s->term},
+                                           replay_status(w->replay).at.revision,
+                                           replay_cluster(w->replay)};
+
+    return continuity_decide(&store, s->db.wal_dir, log);
+}
+
+/* The entries before the break would give the data of another timeline, or none. */
+static int refuse_store_before_break(const struct wal_salvage *w,
+                                     const struct errmsg *reason)
+{
+    const struct salvage *s = w->s;
+
+    return err_set(
+        w->msg, ERR_CORRUPT,
+        "%s %s: %s. Use another member's data or a backup%s", s->db.file,
+        s->index == 0 ? "holds no data" : "is out of date", reason->text,
+        s->index == 0 ? ""
+                      : ". To restore the older data, pass data.mdb itself");
+}
+
 static int salvage_intact_wal(struct wal_salvage *w,
-                              const struct wal_contents *log)
+                              const struct wal_contents *log,
+                              const struct continuity *found)
 {
     struct salvage *s = w->s;
     int err = 0;
 
-    if (!is_own_wal(w, log)) {
-        (void)err_set(&s->wal_problem, ERR_CORRUPT,
-                      "the WAL in %s belongs to another database",
-                      s->db.wal_dir);
+    s->wal_problem = found->reason;
+    if (found->verdict == CONTINUITY_FOREIGN ||
+        found->verdict == CONTINUITY_OTHER_RESTORE)
         return 0;
-    }
     s->has_other_voters = cluster_has_other_voter(replay_cluster(w->replay),
                                                   log->metadata.node_id);
+    w->member_id = log->metadata.node_id;
     s->wal_end = wal_contents_last(log);
-    if (s->index < log->snapshot.index && !s->db.is_file)
-        err = salvage_readable(w);
-    if (err < 0 ||
-        wal_contents_check_applied(log, s->index, s->term, &s->wal_problem) < 0)
-        return err;
+    if (found->verdict == CONTINUITY_STORE_BEHIND && !s->db.is_file) {
+        err = salvage_readable(w, found->checked_to);
+        if (err < 0 || wal_contents_check_applied(log, s->index, s->term,
+                                                  &s->wal_problem) < 0)
+            return err;
+    } else if (found->verdict != CONTINUITY_HOLDS) {
+        return 0;
+    }
     s->wal = SALVAGE_WAL_SOUND;
     return s->db.is_file ? 0 : salvage_contents(w, log);
 }
@@ -152,18 +186,27 @@ static int salvage_wal(struct wal_salvage *w)
 {
     struct salvage *s = w->s;
     const struct wal_options options = {.tail_only = true};
+    struct continuity found;
     struct wal_contents log;
     int err = s->db.wal_dir != NULL
                   ? wal_read(s->db.wal_dir, &options, &log, &s->wal_problem)
                   : ERR_NOTFOUND;
+    bool is_intact = err == 0;
 
     s->wal = err == ERR_NOTFOUND ? SALVAGE_WAL_ABSENT : SALVAGE_WAL_UNUSABLE;
-    if (err < 0)
-        return err != ERR_NOTFOUND && !s->db.is_file && is_own_wal(w, NULL)
-                   ? salvage_readable(w)
-                   : 0;
-    err = salvage_intact_wal(w, &log);
-    wal_contents_close(&log);
+    if (err == ERR_NOTFOUND || (!is_intact && s->db.is_file))
+        return 0;
+    found = salvage_continuity(w, is_intact ? &log : NULL);
+    if (found.verdict == CONTINUITY_STORE_LACKS_DATA && !s->db.is_file)
+        err = refuse_store_before_break(w, &found.reason);
+    else if (is_intact)
+        err = salvage_intact_wal(w, &log, &found);
+    else
+        err = found.verdict == CONTINUITY_STORE_BEHIND
+                  ? salvage_readable(w, found.checked_to)
+                  : 0;
+    if (is_intact)
+        wal_contents_close(&log);
     return err;
 }
 

@@ -86,6 +86,15 @@ static void commit_rest(const struct startup *startup, struct wal_contents *log)
         log->hard_state.commit = log->entries[kept - 1].index;
 }
 
+static void append_committed(struct wal_contents *log, struct raft_entry entry)
+{
+    entry.term = log->hard_state.term;
+    entry.index = ++log->hard_state.commit;
+    log->entries = mem_realloc(log->entries, (log->entry_count + 1) *
+                                                 sizeof(log->entries[0]));
+    log->entries[log->entry_count++] = entry;
+}
+
 static void append_change(struct wal_contents *log,
                           enum raft_conf_change_type type, uint64_t id,
                           const char *context)
@@ -96,14 +105,8 @@ static void append_change(struct wal_contents *log,
         .changes = {{type, id}},
         .context = bytes_of(context, strlen(context)),
     };
-    struct raft_entry *entry;
 
-    log->entries = mem_realloc(log->entries, (log->entry_count + 1) *
-                                                 sizeof(log->entries[0]));
-    entry = &log->entries[log->entry_count++];
-    *entry = raft_conf_change_entry(&cc);
-    entry->term = log->hard_state.term;
-    entry->index = ++log->hard_state.commit;
+    append_committed(log, raft_conf_change_entry(&cc));
 }
 
 /* Appends the change that makes this member a voter, because it will be the
@@ -192,4 +195,11 @@ int startup_force_alone(struct startup *startup, struct wal_contents *log,
     int err = standing_begin_forcing(startup->standing, msg);
 
     return err < 0 ? err : remove_others(startup, log, applied, msg);
+}
+
+int startup_append_empty(struct startup *startup, struct wal_contents *log,
+                         struct errmsg *msg)
+{
+    append_committed(log, (struct raft_entry){.type = RAFT_ENTRY_NORMAL});
+    return save_forced(startup, log, log->entry_count - 1, msg);
 }

@@ -3,13 +3,12 @@
 
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/continuity.h"
 #include "chorad/data_dir.h"
 #include "chorad/import.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 /* Turns ERR_CORRUPT into a fact. The WAL is inspected last, so its damage is the cause
@@ -76,8 +75,9 @@ static int complete_wal_dir(const struct boot *boot,
                                            log->metadata.node_id, msg);
 }
 
-/* The copy is the last identity file if only the segments were moved, so the WAL gets it first.
- * inspect_wal reports a WAL that is missing or damaged. */
+/* Removes a lost store's copy of the identity. Until a startup writes it again, its absence
+ * shows that the store was lost. The copy is the last identity file if only the segments were
+ * moved, so the WAL gets it first. inspect_wal reports a WAL that is missing or damaged. */
 static int drop_store_copy(const struct boot *boot, const char *kv_dir,
                            struct errmsg *msg)
 {
@@ -96,22 +96,6 @@ static int drop_store_copy(const struct boot *boot, const char *kv_dir,
     return err < 0 ? err : standing_drop_identity(kv_dir, msg);
 }
 
-/* Removes the store's copy of the identity if the store's file is missing or
- * empty; LMDB creates a new store in both cases. Until a startup writes the
- * copy again, its absence shows that the store was lost. */
-static int forget_lost_store(struct boot *boot, const char *kv_dir,
-                             struct errmsg *msg)
-{
-    const char *data_dir = boot->startup->config->data_dir;
-    struct stat st;
-    bool is_lost = stat(data_path(data_dir, DATA_STORE_FILE).text, &st) == 0
-                       ? st.st_size == 0
-                       : errno == ENOENT;
-
-    boot->new_store = is_lost || boot->store_copy.n == 0;
-    return is_lost ? drop_store_copy(boot, kv_dir, msg) : 0;
-}
-
 /* Opens the store. Before that, it imports a database that etcd has left, or
  * that a leader sent before a crash. */
 static int inspect_store(struct boot *boot, const char *kv_dir,
@@ -127,10 +111,13 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
 
     if (err == 0)
         err = repair_undo_rename(startup->config, msg);
+    boot->lacked_store = continuity_store_is_lost(kv_dir);
+    boot->lacked_store_dir = !file_exists(kv_dir);
+    /* This comes first, because the import can already create an empty store. */
+    if (err == 0 && boot->lacked_store && !boot->lacked_store_dir)
+        err = drop_store_copy(boot, kv_dir, msg);
     if (err == 0)
         err = import_run(&import, msg);
-    if (err == 0)
-        err = forget_lost_store(boot, kv_dir, msg);
     if (err == 0)
         err = open_member_domain(startup->domain, kv_dir, msg);
     /* A store with a damaged record still shows how far the WAL must reach. */
@@ -138,10 +125,32 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
         store_consistent_index(startup->domain->store, &boot->applied,
                                &boot->applied_term);
     boot->empty_store = err == 0 && boot->applied == 0;
-    boot->new_store &= boot->empty_store;
+    boot->new_store =
+        boot->empty_store && (boot->lacked_store || boot->store_copy.n == 0);
     boot->store_has_no_keys =
         err == 0 && mvcc_revision(startup->domain->mvcc) == 1;
     return note_damage(boot, STORE_UNUSABLE, err, msg);
+}
+
+void boot_remove_new_store(const struct boot *boot)
+{
+    const struct startup *startup = boot->startup;
+    const char *data_dir = startup->config->data_dir;
+    uint64_t index;
+    uint64_t term;
+
+    /* Without the open store, this process does not have its lock. */
+    if (!boot->lacked_store || startup->domain->store == NULL ||
+        startup->engine->raft != NULL)
+        return;
+    store_consistent_index(startup->domain->store, &index, &term);
+    if (index > 0)
+        return;
+    (void)file_remove_durably(data_path(data_dir, DATA_STORE_FILE).text, NULL);
+    if (!boot->lacked_store_dir)
+        return;
+    (void)file_remove_tree(data_path(data_dir, DATA_STORE).text, NULL);
+    (void)rmdir(data_path(data_dir, DATA_MEMBER).text);
 }
 
 /* ---- the WAL ---- */
@@ -196,15 +205,6 @@ static int inspect_identity(struct boot *boot, struct errmsg *msg)
         ((identity.history != 0 || identity.n >= 2) &&
          !standing_wal_names_only_founders(&boot->log)))
         boot->identity = identity;
-    if (boot->store_copy.n > 0 &&
-        !identity_is_related(&identity, &boot->store_copy)) {
-        startup_set(&boot->facts, STORE_UNUSABLE);
-        (void)err_set(
-            &boot->cause, ERR_CORRUPT,
-            "the store in %s and the WAL in %s belong to different "
-            "clusters: mount the right volumes, or replace this member",
-            boot->startup->config->data_dir, wal_dir);
-    }
     if (identity.forced && startup_is(&boot->facts, INSTRUCTION_FORCE)) {
         log_warn("ignoring --force-new-cluster because it is spent; remove it "
                  "from the settings. To force a new cluster again, first start "
@@ -216,44 +216,95 @@ static int inspect_identity(struct boot *boot, struct errmsg *msg)
     return 0;
 }
 
-static bool wal_lacks_applied_entry(const struct boot *boot,
-                                    struct errmsg *cause)
+static struct continuity decide_continuity(const struct boot *boot)
 {
-    return boot->applied > boot->log.snapshot.index &&
-           wal_contents_check_applied(&boot->log, boot->applied,
-                                      boot->applied_term, cause) < 0;
+    const struct domain *domain = boot->startup->domain;
+    struct continuity_store store = {
+        .identity = boot->has_store_copy ? &boot->store_copy : NULL,
+        .applied = {boot->applied, boot->applied_term}};
+
+    if (startup_is(&boot->facts, STORE_SOUND)) {
+        store.revision = (uint64_t)mvcc_revision(domain->mvcc);
+        store.cluster = domain->cluster;
+    }
+    return continuity_decide(&store, boot->startup->wal_dir, &boot->log);
 }
 
-static int check_log_fits(struct boot *boot, struct errmsg *msg)
+static void note_foreign_store(struct boot *boot)
+{
+    startup_set(&boot->facts, STORE_UNUSABLE);
+    (void)err_set(&boot->cause, ERR_CORRUPT,
+                  "the store in %s and the WAL in %s belong to different "
+                  "clusters: mount the right volumes, or replace this member",
+                  boot->startup->config->data_dir, boot->startup->wal_dir);
+}
+
+static void note_store_behind(struct boot *boot, const struct errmsg *reason)
 {
     const struct startup *startup = boot->startup;
-    uint64_t first = boot->log.snapshot.index;
-    struct errmsg cause;
+
+    if (startup_is(&boot->facts, STORE_SOUND) &&
+        !startup_is(&boot->facts, WAL_BEHIND))
+        (void)err_set(&boot->cause, ERR_CORRUPT,
+                      "the WAL in %s does not continue the store in %s: %s; "
+                      "restore the member from a backup or remove it and add "
+                      "it again",
+                      startup->wal_dir, startup->domain->dir, reason->text);
+    startup_set(&boot->facts, STORE_UNUSABLE);
+}
+
+static int check_log_fits(struct boot *boot, const struct continuity *found,
+                          struct errmsg *msg)
+{
+    const struct startup *startup = boot->startup;
 
     if (boot->moving && boot->empty_store)
         return err_set(msg, ERR_CORRUPT,
                        "a rejoin has moved part of the WAL in %s to lost/: "
                        "start the member with --auto-rejoin",
                        startup->wal_dir);
-    if (wal_lacks_applied_entry(boot, &cause))
+    if (found->lacks_applied_entry)
         return err_set(
             msg, ERR_CORRUPT,
             "the WAL in %s has lost entries that the store in %s has applied: "
             "%s; restore the member from a backup or remove it and add it "
             "again",
-            startup->wal_dir, startup->domain->dir, cause.text);
-    if (boot->applied < first && startup_is(&boot->facts, STORE_SOUND) &&
-        !startup_is(&boot->facts, WAL_BEHIND))
-        (void)err_set(&boot->cause, ERR_CORRUPT,
-                      "the store in %s ends at index %" PRIu64
-                      ", but the WAL in %s begins after %" PRIu64
-                      ": restore the member from a backup or remove it and add "
-                      "it again",
-                      startup->domain->dir, boot->applied, startup->wal_dir,
-                      first);
-    if (boot->applied < first)
-        startup_set(&boot->facts, STORE_UNUSABLE);
+            startup->wal_dir, startup->domain->dir, found->reason.text);
+    if (found->verdict == CONTINUITY_STORE_BEHIND ||
+        found->verdict == CONTINUITY_STORE_LACKS_DATA)
+        note_store_behind(boot, &found->reason);
     return 0;
+}
+
+static int inspect_opened_wal(struct boot *boot, struct errmsg *msg)
+{
+    struct continuity found = decide_continuity(boot);
+    int err;
+
+    if (found.verdict == CONTINUITY_OTHER_RESTORE &&
+        !found.lacks_applied_entry) {
+        startup_set(&boot->facts, WAL_FOREIGN);
+        (void)err_set(&boot->cause, ERR_INVALID,
+                      "%s: put that WAL there, or empty the data and WAL "
+                      "directories and restore again",
+                      found.reason.text);
+        return 0;
+    }
+    err = rejoin_load(boot->startup->rejoin, boot->log.metadata.node_id, msg);
+    /* An outdated WAL must not get the directory id either. */
+    if (err == 0 && !found.lacks_applied_entry)
+        err = complete_wal_dir(boot, &boot->log, msg);
+    if (err < 0)
+        return err;
+    if (found.verdict == CONTINUITY_FOREIGN)
+        note_foreign_store(boot);
+    err = inspect_identity(boot, msg);
+    if (!startup_is(&boot->facts, WAL_BEHIND))
+        startup_set(&boot->facts, classify_log(boot));
+    /* --force-new-cluster has no effect on an empty log. */
+    if (boot_log_is_empty(boot) && startup_is(&boot->facts, INSTRUCTION_FORCE))
+        startup_set(&boot->facts, INSTRUCTION_NONE);
+    return err < 0 ? err : check_log_fits(boot, &found, msg);
 }
 
 /* The member and cluster ids come from the WAL. The settings supply them only
@@ -266,7 +317,6 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
         .tail_only = true,
         .keep = snapshotter_log_limits(startup->snapshotter),
     };
-    struct errmsg cause;
     bool exists;
     int err = wal_exists(startup->wal_dir, &exists, msg);
 
@@ -294,20 +344,7 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
     if (err == ERR_CORRUPT && boot->store_has_no_keys &&
         boot->applied_term <= 1 && boot->identity.history == 0)
         boot->identity.n = 0;
-    if (err == 0)
-        err = rejoin_load(startup->rejoin, boot->log.metadata.node_id, msg);
-    /* An outdated WAL must not get the directory id either. */
-    if (err == 0 && !wal_lacks_applied_entry(boot, &cause))
-        err = complete_wal_dir(boot, &boot->log, msg);
-    if (err < 0)
-        return err;
-    err = inspect_identity(boot, msg);
-    if (!startup_is(&boot->facts, WAL_BEHIND))
-        startup_set(&boot->facts, classify_log(boot));
-    /* --force-new-cluster has no effect on an empty log. */
-    if (boot_log_is_empty(boot) && startup_is(&boot->facts, INSTRUCTION_FORCE))
-        startup_set(&boot->facts, INSTRUCTION_NONE);
-    return err < 0 ? err : check_log_fits(boot, msg);
+    return err < 0 ? err : inspect_opened_wal(boot, msg);
 }
 
 /* ---- flags and pending files ---- */
@@ -338,13 +375,13 @@ static int inspect_requests(struct boot *boot, struct errmsg *msg)
 /* Reads the store's copy of the identity. A missing or damaged copy is replaced
  * later. An I/O error fails the startup, because the copy may be the only
  * evidence that the store and the WAL do not belong together. */
-static int read_store_copy(struct boot *boot, const char *kv_dir, bool *marked,
+static int read_store_copy(struct boot *boot, const char *kv_dir,
                            struct errmsg *msg)
 {
     int err = identity_read_file(kv_dir, 0, &boot->store_copy, msg);
 
     boot->identity = boot->store_copy;
-    *marked = err == 0 && boot->store_copy.n == 0;
+    boot->has_store_copy = err == 0;
     if (err != ERR_IO)
         return 0;
     return err_wrap(
@@ -370,18 +407,21 @@ int boot_inspect(struct boot *boot, struct errmsg *msg)
     struct data_path kv_dir =
         data_path(boot->startup->config->data_dir, DATA_STORE);
     int err = inspect_requests(boot, msg);
-    bool marked = false;
+    bool has_store = false;
 
     if (err == 0)
-        err = read_store_copy(boot, kv_dir.text, &marked, msg);
+        err = read_store_copy(boot, kv_dir.text, msg);
     /* Without a store, inspect_store may import etcd's database, and the import
      * must not read the members from a WAL of another cluster. */
-    if (err == 0 && !file_exists(kv_dir.text))
+    if (err == 0)
+        err = data_store_exists(kv_dir.text, &has_store, msg);
+    if (err == 0 && !has_store)
         err = boot_inspect_restore(boot, false, msg);
     if (err == 0 && !startup_is(&boot->facts, WAL_FOREIGN))
         err = inspect_store(boot, kv_dir.text, msg);
     if (err == 0 && boot_store_may_be_restored(boot))
-        err = boot_inspect_restore(boot, marked, msg);
+        err = boot_inspect_restore(
+            boot, boot->has_store_copy && boot->store_copy.n == 0, msg);
     if (err < 0 || startup_is(&boot->facts, WAL_FOREIGN))
         return err;
     err = note_damage(boot, WAL_DAMAGED, inspect_wal(boot, msg), msg);

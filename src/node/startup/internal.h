@@ -77,10 +77,13 @@ struct boot {
     struct wal_contents log;
     uint64_t applied; /* by the store */
     uint64_t applied_term;
-    bool empty_store; /* it has opened, and has applied nothing */
-    bool new_store;   /* it is empty, because the previous one is gone */
+    bool lacked_store; /* its file was missing or empty before this startup */
+    bool lacked_store_dir; /* and so was member/kv */
+    bool empty_store;      /* it has opened, and has applied nothing */
+    bool new_store;        /* it is empty, because the previous one is gone */
     bool store_has_no_keys;
-    bool is_snap_removed;       /* by someone else; see snap_dir_find */
+    bool is_snap_removed; /* by someone else; see snap_dir_find */
+    bool has_store_copy;
     struct identity store_copy; /* zeroed if the store has none */
     struct identity identity;   /* the WAL's, or else that copy */
     struct cluster_start saved; /* the content of rejoin.pending */
@@ -96,6 +99,9 @@ struct boot {
 /* Opens the store and the WAL as far as they are usable, and sets the local facts. Damage
  * is a fact, not an error. */
 int boot_inspect(struct boot *boot, struct errmsg *msg);
+/* After a failed startup, removes the empty store that it has created. That store would
+ * later look like the member's data. */
+void boot_remove_new_store(const struct boot *boot);
 /* Adds the remedy for damaged data to boot->cause, or to `msg` if boot_inspect has
  * failed with `err`. */
 void boot_advise(struct boot *boot, int err, struct errmsg *msg);
@@ -170,5 +176,8 @@ int startup_bump_revision(struct startup *startup,
  * running with those removals. standing_end_forcing removes it. Raft must not be open yet. */
 int startup_force_alone(struct startup *startup, struct wal_contents *log,
                         uint64_t applied, struct errmsg *msg);
+/* Appends a committed entry without data. Call it after startup_force_alone. */
+int startup_append_empty(struct startup *startup, struct wal_contents *log,
+                         struct errmsg *msg);
 
 #endif

@@ -3,7 +3,9 @@
  *
  *   1. Commit the WAL's entries, and append the removals of the other members.
  *   2. If the plan has a new revision:
- *      a. Apply all entries, because they refer to the old revisions.
+ *      a. If there was no removal, append an empty entry, so that every store from before
+ *         the recovery ends before the record of step b. Apply all entries, because they
+ *         refer to the old revisions.
  *      b. Append a snapshot record. The new revision is in no entry, so no member may
  *         build its store from the earlier ones; new members get a snapshot.
  *      c. Write the new revision to the store. It is absolute, so it acts only once.
@@ -20,6 +22,7 @@
 #include "chorad/recovery.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 static int plan_is_outdated(struct errmsg *msg)
 {
@@ -30,12 +33,17 @@ static int plan_is_outdated(struct errmsg *msg)
 static int refuse_request(void *arg, const struct raft_entry *entry,
                           struct errmsg *msg)
 {
-    (void)arg;
-    return entry->type == RAFT_ENTRY_NORMAL ? plan_is_outdated(msg) : 0;
+    const uint64_t *term = arg;
+
+    /* A leader's empty entry has a later term. */
+    return entry->type != RAFT_ENTRY_NORMAL ||
+                   (entry->len == 0 && entry->term == *term)
+               ? 0
+               : plan_is_outdated(msg);
 }
 
 /* An interrupted attempt has appended only membership changes and, once the member was
- * alone, a snapshot record. Anything else means that the member has run since, under a
+ * alone, an empty entry and a snapshot record. Anything else means that the member has run since, under a
  * release that ignores the plan. */
 static int check_plan_fits_log(const struct recovery_plan *plan,
                                const struct wal_contents *log,
@@ -43,8 +51,9 @@ static int check_plan_fits_log(const struct recovery_plan *plan,
                                struct errmsg *msg)
 {
     const struct recovery_report *chosen = &plan->reports[plan->chosen];
-    struct wal_visit visit = {.after = chosen->last_index,
-                              .entry = refuse_request};
+    uint64_t term = MAX(chosen->term, chosen->last_term);
+    struct wal_visit visit = {
+        .after = chosen->last_index, .entry = refuse_request, .arg = &term};
 
     if (chosen->member_id != log->metadata.node_id ||
         chosen->cluster_id != log->metadata.cluster_id ||
@@ -134,6 +143,7 @@ int startup_recover(struct startup *startup, struct wal_contents *log,
     struct recovery_plan *plan;
     int err = read_plan(path.text, &plan, msg);
     int64_t new_revision = (int64_t)plan->new_revision;
+    uint64_t inspected = err == 0 ? plan->reports[plan->chosen].last_index : 0;
 
     log_warn("carrying out the plan of `chorad recover apply`",
              LOG_STR("path", path.text));
@@ -147,6 +157,8 @@ int startup_recover(struct startup *startup, struct wal_contents *log,
     free(plan);
     if (err == 0)
         err = startup_force_alone(startup, log, applied, msg);
+    if (err == 0 && new_revision != 0 && wal_contents_last(log) == inspected)
+        err = startup_append_empty(startup, log, msg);
     if (err == 0 && new_revision != 0)
         err = startup_bump_revision(startup, log, applied, new_revision, msg);
     if (err == 0)

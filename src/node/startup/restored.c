@@ -10,13 +10,11 @@
 #include "internal.h"
 
 #include "chorad/data_dir.h"
-
-/* A founding writes this term too. A leader's term is higher. */
-#define RESTORE_TERM 1
+#include "chorad/wal_breaks.h"
 
 bool boot_store_may_be_restored(const struct boot *boot)
 {
-    return boot->applied_term == RESTORE_TERM;
+    return boot->applied_term == WAL_RESTORE_TERM;
 }
 
 bool boot_is_first_after_restore(const struct boot *boot)
@@ -30,7 +28,7 @@ bool boot_wal_is_restored(const struct boot *boot)
     const struct wal_contents *log = &boot->log;
 
     return log->snapshot.index > 0 &&
-           wal_contents_term(log, wal_contents_last(log)) == RESTORE_TERM;
+           wal_contents_term(log, wal_contents_last(log)) == WAL_RESTORE_TERM;
 }
 
 /* Sets *id to the WAL's cluster id if a restore has written that WAL and no
@@ -45,7 +43,7 @@ static int read_restored_cluster(const char *wal_dir, uint64_t *id,
     *id = 0;
     if (err < 0)
         return err == ERR_IO ? err : 0;
-    if (log.hard_state.term == RESTORE_TERM && log.snapshot.index > 0)
+    if (log.hard_state.term == WAL_RESTORE_TERM && log.snapshot.index > 0)
         *id = log.metadata.cluster_id;
     wal_contents_close(&log);
     return 0;

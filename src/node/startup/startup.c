@@ -288,6 +288,8 @@ int startup_run(struct startup *startup, struct cluster_start *start,
         err = decide_until_done(&boot, msg);
     if (err == 0)
         snap_dir_mark(config->data_dir);
+    if (err < 0 && err != ERR_AGAIN)
+        boot_remove_new_store(&boot);
     wal_contents_close(&boot.log);
     cluster_start_close(&boot.saved);
     cluster_list_close(&boot.report.members);

@@ -82,7 +82,7 @@ static void records_that_contradict_each_other_are_found(void **state)
     store_put(store, STORE_KEY, bytes_of(rev, sizeof(rev)), str("\xff"));
     store_delete(store, STORE_LEASE, bytes_of("\0\0\0\0\0\0\0\7", 8));
     store_put(store, STORE_AUTH_USERS, str("root"), str("\x0a\x03you"));
-    close_kv(store, TOOL_ENTRIES, 1);
+    close_kv(store, TOOL_ENTRIES, TOOL_TERM);
     assert_found(f, "{9 0}: the version or create_revision does not follow");
     assert_non_null(
         strstr(f->out, "{10 0}: the record has a different mod_revision"));
@@ -108,7 +108,7 @@ static void a_tombstone_without_a_key_is_found(void **state)
     store_put(store, STORE_KEY, bytes_of(rev, sizeof(rev)),
               str("\x0a\x01"
                   "b"));
-    close_kv(store, TOOL_ENTRIES, 1);
+    close_kv(store, TOOL_ENTRIES, TOOL_TERM);
     assert_found(f, "{9 0}: the tombstone deletes a key");
 }
 
@@ -117,7 +117,7 @@ static void a_store_that_is_ahead_of_its_log_is_found(void **state)
     struct tool_fixture *f = *state;
 
     tool_member(f, "m");
-    close_kv(open_kv(f), TOOL_ENTRIES + 2, 1);
+    close_kv(open_kv(f), TOOL_ENTRIES + 2, TOOL_TERM);
     assert_found(f,
                  "the store ends at entry 9, but the WAL has entries 1 to 7");
     assert_int_equal(tool_run(f, "export --data-dir %/m --to %/etcd"),
@@ -131,7 +131,7 @@ static void terms_have_to_agree(void **state)
 
     tool_member(f, "m");
     close_kv(open_kv(f), TOOL_ENTRIES, 3);
-    assert_found(f, "entry 7 has term 1 in the WAL, but term 3 in the store");
+    assert_found(f, "entry 7 has term 2 in the WAL, but term 3 in the store");
     assert_int_equal(tool_run(f, "export --data-dir %/m --to %/etcd"),
                      EXIT_FAILED);
     assert_non_null(strstr(f->err, "but term 3 in the store"));

@@ -156,7 +156,7 @@ static void put_keys(struct kv *kv)
 static void put_log(const char *dir, uint64_t commit)
 {
     struct wal_metadata metadata = {TOOL_MEMBER_ID, TOOL_CLUSTER_ID};
-    struct raft_hard_state hard_state = {1, TOOL_MEMBER_ID, commit};
+    struct raft_hard_state hard_state = {TOOL_TERM, TOOL_MEMBER_ID, commit};
     struct raft_conf_change cc = {
         .v1 = true,
         .change_count = 1,
@@ -169,7 +169,7 @@ static void put_log(const char *dir, uint64_t commit)
     struct wal *wal;
 
     for (size_t i = 0; i < TOOL_ENTRIES; i++) {
-        entries[i].term = 1;
+        entries[i].term = i == 0 ? 1 : TOOL_TERM;
         entries[i].index = i + 1;
     }
     assert_int_equal(wal_create(&wal, dir, NULL, &metadata, NULL), 0);
@@ -190,6 +190,7 @@ void tool_member(struct tool_fixture *f, const char *name)
     put_keys(&kv);
     assert_int_equal(kv.index, TOOL_ENTRIES);
     assert_int_equal(mvcc_revision(kv.mvcc), TOOL_REVISION);
+    store_mark(kv.store, TOOL_ENTRIES, TOOL_TERM);
     kv_flush(&kv);
     assert_int_equal(mvcc_hash_kv(kv.mvcc, 0, &f->hash), 0);
     kv_close(&kv);

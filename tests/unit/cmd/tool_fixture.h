@@ -20,6 +20,7 @@
 #define TOOL_CLUSTER_ID UINT64_C(0xc1)
 #define TOOL_LEASE 7
 #define TOOL_ENTRIES 7
+#define TOOL_TERM 2
 #define TOOL_REVISION 6
 
 struct tool_fixture {
