@@ -110,7 +110,7 @@ chorad_module(replay backup_io filter domain snapshot data_dir DIR backup/replay
 # them.
 chorad_group(node)
 chorad_module(member_table etcd_files request wal HEADERS node/member_table.h)
-chorad_module(import member_table identity quota_fit snapshot alarm)
+chorad_module(import member_table continuity quota_fit snapshot alarm)
 chorad_module(node_flow base DIR flow
   HEADERS chorad/batching.h chorad/write_limits.h chorad/write_rate.h)
 chorad_module(node_health raft DIR health

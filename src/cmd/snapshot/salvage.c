@@ -63,8 +63,14 @@ static int open_salvaged(void *arg, struct errmsg *msg)
                        "data or a backup, or delete the file to restore from "
                        "the WAL alone",
                        s->db.file);
-    if (err == 0)
-        err = salvage_find_wal(s, msg);
+    if (err == 0 && s->db.is_lost &&
+        file_exists(data_path(s->request->from, DATA_IMPORTED).text))
+        return err_set(
+            msg, ERR_NOTFOUND,
+            "%s is missing, and the WAL continues etcd's database in "
+            "%s; start the member, which imports that again. To "
+            "restore from the WAL alone, delete " DATA_IMPORTED,
+            s->db.file, s->db.snap_dir);
     if (err < 0 || s->request->skip_hash_check)
         return err;
     return err_set(

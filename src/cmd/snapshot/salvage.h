@@ -26,12 +26,9 @@ struct salvage {
     uint64_t wal_end; /* the last index that the WAL is known to reach */
 };
 
-/* If s->db is the host's own store, changes its wal_dir to the host's WAL directory, unless that
- * has no WAL, or the WAL of another database. member/wal can be empty or outdated on such a host. */
-int salvage_find_wal(struct salvage *s, struct errmsg *msg);
-
 /* Opens the verified store in `kv_dir`, applies the WAL's entries after it unless the
- * source is a file, and describes the result. A problem of the WAL is not an error. */
+ * source is a file, and describes the result. A problem of the WAL is not an error, but a
+ * store that ends before a restore or a recovery in it is (chorad/continuity.h). */
 int salvage_replay(struct salvage *s, const char *kv_dir, struct errmsg *msg);
 
 /* As snapshot_restore. */

@@ -4,7 +4,6 @@
 #include "chorad/base/file.h"
 #include "chorad/cluster.h"
 #include "chorad/data_dir.h"
-#include "chorad/identity.h"
 #include "chorad/replay.h"
 #include "chorad/wal.h"
 
@@ -17,6 +16,7 @@ struct wal_salvage {
     /* Both are known only from an intact WAL. */
     uint64_t commit;
     uint64_t member_id;
+    bool is_foreign; /* the WAL belongs to another store */
     struct errmsg *msg;
 };
 
@@ -40,44 +40,6 @@ static int salvage_entry(struct wal_salvage *w, const struct raft_entry *entry)
     w->s->term = entry->term;
     w->s->has_other_voters |= may_add_other_voter(w, entry);
     return replay_apply(w->replay, entry, w->msg);
-}
-
-/* Compares the identity files of the store and of a WAL. */
-static bool is_unrelated_wal(const struct database *db, const char *wal_dir)
-{
-    struct identity of_store;
-    struct identity of_wal;
-
-    return identity_read_file(db->kv_dir, 0, &of_store, NULL) == 0 &&
-           identity_read_file(wal_dir, 0, &of_wal, NULL) == 0 &&
-           of_store.n > 0 && !identity_is_related(&of_wal, &of_store);
-}
-
-static bool is_hosts_store(const struct salvage *s)
-{
-    const char *host = s->request->host_data_dir;
-
-    return s->db.is_lost ? file_is_same(s->request->from, host)
-                         : file_is_same(s->db.file,
-                                        data_path(host, DATA_STORE_FILE).text);
-}
-
-int salvage_find_wal(struct salvage *s, struct errmsg *msg)
-{
-    const struct restore_request *request = s->request;
-    struct data_path dir;
-    bool exists;
-    int err;
-
-    if (request->host_data_dir == NULL || !is_hosts_store(s))
-        return 0;
-    dir = data_wal_path(request->host_data_dir, request->host_wal_dir);
-    err = wal_exists(dir.text, &exists, msg);
-    if (err == 0 && exists && !is_unrelated_wal(&s->db, dir.text)) {
-        free(s->db.wal_dir);
-        s->db.wal_dir = mem_strdup(dir.text);
-    }
-    return err;
 }
 
 /* Applies committed entries up to `last`, or until one cannot be read. This needs no snapshot record, and
@@ -163,8 +125,7 @@ static int salvage_intact_wal(struct wal_salvage *w,
     int err = 0;
 
     s->wal_problem = found->reason;
-    if (found->verdict == CONTINUITY_FOREIGN ||
-        found->verdict == CONTINUITY_OTHER_RESTORE)
+    if (w->is_foreign)
         return 0;
     s->has_other_voters = cluster_has_other_voter(replay_cluster(w->replay),
                                                   log->metadata.node_id);
@@ -197,6 +158,8 @@ static int salvage_wal(struct wal_salvage *w)
     if (err == ERR_NOTFOUND || (!is_intact && s->db.is_file))
         return 0;
     found = salvage_continuity(w, is_intact ? &log : NULL);
+    w->is_foreign = found.verdict == CONTINUITY_FOREIGN ||
+                    found.verdict == CONTINUITY_OTHER_RESTORE;
     if (found.verdict == CONTINUITY_STORE_LACKS_DATA && !s->db.is_file)
         err = refuse_store_before_break(w, &found.reason);
     else if (is_intact)
@@ -208,6 +171,38 @@ static int salvage_wal(struct wal_salvage *w)
     if (is_intact)
         wal_contents_close(&log);
     return err;
+}
+
+static bool is_hosts_store(const struct salvage *s)
+{
+    const char *host = s->request->host_data_dir;
+
+    if (host == NULL)
+        return false;
+    return s->db.is_lost ? file_is_same(s->request->from, host)
+                         : file_is_same(s->db.file,
+                                        data_path(host, DATA_STORE_FILE).text);
+}
+
+/* Tries the WAL that the host's settings name, because member/wal can be empty or outdated
+ * there. Old data that was moved back still has its own WAL in member/wal. */
+static int salvage_hosts_wal(struct wal_salvage *w)
+{
+    const struct restore_request *request = w->s->request;
+    struct database *db = &w->s->db;
+    char *beside_store = db->wal_dir;
+    int err;
+
+    db->wal_dir = mem_strdup(
+        data_wal_path(request->host_data_dir, request->host_wal_dir).text);
+    err = salvage_wal(w);
+    if (w->s->wal != SALVAGE_WAL_ABSENT && !w->is_foreign) {
+        free(beside_store);
+        return err;
+    }
+    free(db->wal_dir);
+    db->wal_dir = beside_store;
+    return salvage_wal(w);
 }
 
 int salvage_replay(struct salvage *s, const char *kv_dir, struct errmsg *msg)
@@ -222,7 +217,7 @@ int salvage_replay(struct salvage *s, const char *kv_dir, struct errmsg *msg)
          * second member counts as another voter. */
         (void)cluster_members(replay_cluster(w.replay), &members);
         s->has_other_voters = members != 1;
-        err = salvage_wal(&w);
+        err = is_hosts_store(s) ? salvage_hosts_wal(&w) : salvage_wal(&w);
     }
     if (err == 0)
         err = replay_flush(w.replay, msg);

@@ -4,6 +4,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/continuity.h"
 #include <string.h>
 #include <unistd.h>
 
@@ -206,12 +207,21 @@ static int import_beside_store(struct import *t, struct errmsg *msg)
                : import_if_store_is_behind(t, msg);
 }
 
+static bool has_lost_imported_store(const char *data_dir)
+{
+    return file_exists(data_path(data_dir, DATA_IMPORTED).text) &&
+           continuity_store_is_lost(data_path(data_dir, DATA_STORE).text);
+}
+
 static int import_if_needed(struct import *t, struct errmsg *msg)
 {
     bool has_store;
     int err = data_store_exists(t->kv.text, &has_store, msg);
 
-    /* A lost store can be rebuilt from etcd's database and the WAL. */
+    /* A lost store is rebuilt from etcd's database and the WAL. The WAL alone may lack data,
+     * even if it begins at the first entry, because tools have written to such databases. */
+    if (has_lost_imported_store(t->config->data_dir))
+        has_store = false;
     if (err == 0 && !has_store)
         leftover_reveal(t->config->data_dir);
     if (err == 0)

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -87,6 +88,7 @@ func TestLostDatabaseAfterDataOutsideTheWAL(t *testing.T) {
 			writeAndStop(t, s, 5, 50)
 			// The member could import etcd's database again.
 			harness.Must(t, os.RemoveAll(in(s, "member/snap")))
+			harness.Must(t, os.RemoveAll(in(s, "member/imported")))
 			harness.Must(t, os.Remove(in(s, database)))
 
 			requireNoPair(t, s, reason)
@@ -210,4 +212,20 @@ func TestLostDatabaseAfterAReceivedSnapshot(t *testing.T) {
 	lagging.Shutdown(t)
 	harness.Must(t, os.Remove(in(lagging, database)))
 	restore(t, lagging.DataDir, harness.New(t, harness.Options{})).Expect(t, 1, "holds no data")
+}
+
+// etcd's tools can change its database without an entry, so its WAL alone does not rebuild it.
+func TestLostDatabaseAfterAnImport(t *testing.T) {
+	t.Parallel()
+	s := harness.New(t, harness.Options{Binary: harness.Tool(t, "etcd")})
+	writeAndStop(t, s, 0, 5)
+	s.SetBinary(harness.Chorad(t))
+	writeAndStop(t, s, 5, 10)
+	harness.Must(t, os.Remove(in(s, database)))
+	restore(t, s.DataDir, harness.New(t, harness.Options{})).Expect(t, 1, "start the member, which imports")
+	s.Restart(t)
+	requireKeys(t, s, 10, 11)
+	if imports := strings.Count(s.Log(), "imported the etcd database"); imports != 2 {
+		t.Fatalf("want 2 imports, got %d", imports)
+	}
 }
