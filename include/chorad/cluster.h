@@ -48,6 +48,10 @@ uint64_t cluster_id(uint64_t *ids, size_t n);
 /* Returns the member as etcd's JSON, the context of a configuration change that adds or
  * updates it. The caller frees it. */
 char *cluster_member_json(const struct cluster_member *member);
+/* Returns the context of a change that adds a learner: that JSON, and the proposer's limit on
+ * learners, which etcd and releases up to 0.4.0 ignore. The caller frees it. */
+char *cluster_learner_json(const struct cluster_member *member,
+                           size_t max_learners);
 /* Returns the context of a change that promotes the member. The caller frees it. */
 char *cluster_promote_json(uint64_t id);
 
@@ -187,10 +191,12 @@ struct cluster_change {
 
 /* Returns the change of an entry that has exactly one. It borrows the context. */
 struct cluster_change cluster_change_of(const struct raft_conf_change *cc);
+bool cluster_is_promotion(const struct cluster_change *change);
 /* Validates a change. ERR_INVALID: the context is not a valid member;
  * ERR_MEMBER_NOT_FOUND, also for a removed member; ERR_MEMBER_EXISTS,
- * ERR_PEER_URL_EXISTS, ERR_NOT_LEARNER, ERR_TOO_MANY_LEARNERS. While the cluster version
- * is 3.4 or 3.5, the limit of those versions, one learner, replaces `max_learners`. */
+ * ERR_PEER_URL_EXISTS, ERR_NOT_LEARNER, ERR_TOO_MANY_LEARNERS. `max_learners` counts only if the
+ * change has no limit of its own. While the cluster version is 3.4 or 3.5, the limit of those
+ * versions, one learner, replaces both. */
 int cluster_check(const struct cluster *cluster,
                   const struct cluster_change *change, size_t max_learners);
 /* Applies and stores a change that cluster_check has accepted. */
@@ -202,6 +208,8 @@ void cluster_apply(struct cluster *cluster,
  * again. Those that took effect are ignored. */
 void cluster_note_refusal(struct cluster *cluster,
                           const struct cluster_change *change);
+/* Returns whether the id is that of a member, a removed member or a refused learner. */
+bool cluster_knows(const struct cluster *cluster, uint64_t id);
 
 /* Stores the name and the NULL-terminated client URLs that a member has published.
  * Ignores an unknown id. */

@@ -128,6 +128,8 @@ static bool hook_apply(void *arg, const struct raft_entry *entry,
 {
     struct node *node = arg;
 
+    if (members_stop_if_missing(&node->members, entry))
+        return true;
     if (entry->type == RAFT_ENTRY_NORMAL)
         return apply_normal(node, entry, now_ns);
     members_apply(&node->members, entry);

@@ -69,6 +69,10 @@ void members_change(struct members *members, struct node_change *change);
  * Takes ownership of `context`, which is malloc'ed or NULL. */
 void members_propose_change(struct members *members, struct node_change *change,
                             enum cluster_change_type type, char *context);
+/* The same, for the addition of a voter or a learner. */
+void members_propose_addition(struct members *members,
+                              struct node_change *change,
+                              const struct cluster_member *member);
 /* Applies a configuration change entry and completes its pending request. */
 void members_apply(struct members *members, const struct raft_entry *entry);
 /* Follows the applied entry `index`, which has set a member's attributes or the cluster
@@ -79,6 +83,16 @@ void members_apply_attributes(struct members *members, uint64_t index);
 void members_changed(struct members *members);
 /* Call after the transport has closed. */
 void members_close(struct members *members);
+
+/* ---- missing.c ---- */
+
+/* Call it before each entry is applied. True: the entry shows that this member's list lacks a
+ * member, so it must not be applied, and the engine has failed. */
+bool members_stop_if_missing(struct members *members,
+                             const struct raft_entry *entry);
+/* Returns why a received proposal must not reach Raft, or NULL. It would stop every member. */
+const char *members_refuse_proposal(const struct members *members,
+                                    const struct raft_message *message);
 
 /* ---- own_removal.c ---- */
 

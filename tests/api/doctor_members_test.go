@@ -112,7 +112,7 @@ func requireCured(t *testing.T, cluster *harness.Cluster) {
 	}
 }
 
-// With a higher --max-learners, a member accepts a learner that the others refuse.
+// With a higher --max-learners, a member accepts a learner of etcd's that the others refuse.
 func TestDoctorCuresMemberList(t *testing.T) {
 	t.Parallel()
 	cluster := harness.NewCluster(t, quickChanges, "", "", "")
@@ -124,8 +124,9 @@ func TestDoctorCuresMemberList(t *testing.T) {
 	ports := harness.FreePorts(t, 2)
 	spare := announceLearner(t, m1, fmt.Sprint("http://127.0.0.1:", ports[0]))
 	refused := fmt.Sprint("http://127.0.0.1:", ports[1])
-	harness.Await(t, "the refusal", func() bool {
-		return strings.Contains(m1.Etcdctl("member", "add", "new", "--learner", "--peer-urls", refused).Stderr, "too many learner")
+	harness.Await(t, "the second learner", func() bool {
+		harness.Run(t, "testdata/propose-learner.py", m1.PeerURL, refused).Expect(t, 0, "")
+		return m2.WaitLog(refused, time.Second)
 	})
 	ctlUntilDone(t, m1, "member", "remove", spare)
 

@@ -225,6 +225,8 @@ func (p *falsePeer) impossible(now *clientv3.StatusResponse) []falseMessage {
 		{kind: msgProp, entries: conf(0, user)},
 		{kind: msgProp, entries: conf(0, role)},
 		{kind: msgProp, entries: conf(0, attributes)},
+		{kind: msgProp, entries: conf(0, field(nil, 1301, field(number(nil, 1, 77), 2, nil)))},
+		{kind: msgProp, entries: conf(1, field(number(nil, 3, 77), 4, []byte(`{"id":77,"isPromote":true}`)))},
 		{kind: msgProp, entries: conf(1, []byte("\xff\xff"))},
 		{kind: msgProp, entries: conf(1, nil)},
 		{kind: msgProp, entries: conf(1, number(number(nil, 2, 1), 3, math.MaxUint64))},
@@ -563,7 +565,7 @@ func TestFalsePeer(t *testing.T) {
 	}
 	for _, reason := range []string{"commit-beyond-log", "number-too-large",
 		"term-too-far", "no-term", "local-type", "wrong-sender", "no-request",
-		"newer-cluster", "name-too-long", "no-configuration-change",
+		"newer-cluster", "name-too-long", "no-configuration-change", "unknown-member",
 		"second-leader", "acknowledges-beyond-log", "no-configuration",
 		"bad-database", "no-message"} {
 		if !seen[reason] {

@@ -147,6 +147,19 @@ void members_propose_change(struct members *members, struct node_change *change,
     engine_pump(members->engine);
 }
 
+void members_propose_addition(struct members *members,
+                              struct node_change *change,
+                              const struct cluster_member *member)
+{
+    if (member->is_learner)
+        members_propose_change(
+            members, change, CLUSTER_ADD_LEARNER,
+            cluster_learner_json(member, members->config->max_learners));
+    else
+        members_propose_change(members, change, CLUSTER_ADD,
+                               cluster_member_json(member));
+}
+
 /* Older releases of etcd take the learner flag from the context of an update. Without
  * the flag, they would list a learner as a voter, and refuse its promotion. */
 static char *update_context(const struct members *members,
@@ -181,10 +194,7 @@ void members_change(struct members *members, struct node_change *change)
     }
     switch (change->kind) {
     case NODE_ADD_MEMBER:
-        members_propose_change(members, change,
-                               change->member->is_learner ? CLUSTER_ADD_LEARNER
-                                                          : CLUSTER_ADD,
-                               cluster_member_json(change->member));
+        members_propose_addition(members, change, change->member);
         break;
     case NODE_REMOVE_MEMBER:
         members_propose_change(members, change, CLUSTER_REMOVE, NULL);

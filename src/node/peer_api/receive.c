@@ -38,7 +38,9 @@ static const char *on_received(void *arg, const struct raft_message *message)
     if (!standing_may_exchange(api->standing, message->type) ||
         must_drop(api, message))
         return NULL;
-    refusal = engine_receive(api->engine, message);
+    refusal = members_refuse_proposal(api->members, message);
+    if (refusal == NULL)
+        refusal = engine_receive(api->engine, message);
     standing_note_message(api->standing, message, refusal);
     if (refusal == NULL)
         members_note_message(api->members, message);

@@ -136,8 +136,7 @@ static void propose_step(struct rejoin_job *job,
         members_propose_change(members, &job->change, CLUSTER_REMOVE,
                                mem_strdup(CLUSTER_VACATE));
     } else if (job->step == CLUSTER_REJOIN_ADD) {
-        members_propose_change(members, &job->change, CLUSTER_ADD_LEARNER,
-                               cluster_member_json(&learner));
+        members_propose_addition(members, &job->change, &learner);
     } else {
         job->change.kind = NODE_PROMOTE_MEMBER;
         members_change(members, &job->change);

@@ -46,11 +46,12 @@ static size_t count_learners(const struct cluster *cluster)
 /* Raft uses the same change type for adding a voter and for promoting a
  * learner. The context distinguishes them (source: etcd's
  * ConfigChangeContext). */
-static bool is_promotion_json(struct bytes context)
+bool cluster_is_promotion(const struct cluster_change *change)
 {
-    json_object *obj = json_read(context, json_type_object);
+    json_object *obj = json_read(change->context, json_type_object);
     json_object *field;
-    bool is = obj != NULL &&
+    bool is = change->type != CLUSTER_REMOVE &&
+              change->type != CLUSTER_UPDATE && obj != NULL &&
               json_object_object_get_ex(obj, "isPromote", &field) &&
               json_object_get_boolean(field);
 
@@ -67,16 +68,30 @@ static int check_promotion(const struct cluster *cluster, uint64_t id)
     return member->is_learner ? 0 : ERR_NOT_LEARNER;
 }
 
+/* With the proposer's limit, the verdict is the same on all members, whatever their flags are
+ * now or at a replay. */
+static size_t proposed_limit(struct bytes context, size_t otherwise)
+{
+    json_object *obj = json_read(context, json_type_object);
+    json_object *field = json_member(obj, CONTEXT_MAX_LEARNERS, json_type_int);
+    size_t limit = field != NULL ? json_object_get_uint64(field) : otherwise;
+
+    json_object_put(obj);
+    return limit;
+}
+
 /* etcd 3.4 and 3.5 allow one learner and have no flag for it. While such a member
  * may apply an entry too, a higher limit would accept a learner that it refuses.
  * During a downgrade to 3.5, the members still have their flags. */
-static size_t learner_limit(const struct cluster *cluster, size_t max_learners)
+static size_t learner_limit(const struct cluster *cluster,
+                            const struct cluster_change *change,
+                            size_t max_learners)
 {
     int64_t minor = cluster_minor_version(cluster);
 
     return (minor == 4 || minor == 5) && cluster->downgrade == NULL
                ? 1
-               : max_learners;
+               : proposed_limit(change->context, max_learners);
 }
 
 static int check_new_member(const struct cluster *cluster,
@@ -91,7 +106,8 @@ static int check_new_member(const struct cluster *cluster,
     /* The limit is checked only when a learner is added, so existing learners
      * may exceed it. */
     if (member->is_learner && change->type == CLUSTER_ADD_LEARNER &&
-        count_learners(cluster) + 1 > learner_limit(cluster, max_learners))
+        count_learners(cluster) + 1 >
+            learner_limit(cluster, change, max_learners))
         return ERR_TOO_MANY_LEARNERS;
     return 0;
 }
@@ -110,7 +126,7 @@ static int check_with_member(const struct cluster *cluster,
     if (member.id != change->id)
         err = ERR_INVALID;
     else if (change->type != CLUSTER_UPDATE)
-        err = is_promotion_json(change->context)
+        err = cluster_is_promotion(change)
                   ? check_promotion(cluster, change->id)
                   : check_new_member(cluster, change, &member, max_learners);
     else if (members_find(cluster, change->id) == NULL)
@@ -219,7 +235,7 @@ void cluster_apply(struct cluster *cluster, const struct cluster_change *change)
         return;
     if (change->type == CLUSTER_UPDATE)
         update_urls(cluster, &member);
-    else if (is_promotion_json(change->context))
+    else if (cluster_is_promotion(change))
         promote_learner(cluster, change->id);
     else
         add_new_member(cluster, &member);

@@ -157,13 +157,19 @@ void json_append_attributes(struct buf *out,
     json_end_object(&w);
 }
 
+static void write_member_fields(struct json_writer *w,
+                                const struct cluster_member *member)
+{
+    json_write_u64(w, "id", member->id);
+    write_raft_fields(w, member);
+    write_attributes(w, member);
+}
+
 static void write_member(struct json_writer *w,
                          const struct cluster_member *member)
 {
     json_begin_object(w, NULL);
-    json_write_u64(w, "id", member->id);
-    write_raft_fields(w, member);
-    write_attributes(w, member);
+    write_member_fields(w, member);
     json_end_object(w);
 }
 
@@ -179,6 +185,19 @@ char *cluster_member_json(const struct cluster_member *member)
     struct buf out = {0};
 
     write_member(&(struct json_writer){&out, JSON_HTML_SAFE}, member);
+    return own_text(&out);
+}
+
+char *cluster_learner_json(const struct cluster_member *member,
+                           size_t max_learners)
+{
+    struct buf out = {0};
+    struct json_writer w = {&out, JSON_HTML_SAFE};
+
+    json_begin_object(&w, NULL);
+    write_member_fields(&w, member);
+    json_write_u64(&w, CONTEXT_MAX_LEARNERS, max_learners);
+    json_end_object(&w);
     return own_text(&out);
 }
 

@@ -4,6 +4,9 @@
 
 #include "chorad/cluster.h"
 
+/* The field that cluster_learner_json adds. */
+#define CONTEXT_MAX_LEARNERS "choradMaxLearners"
+
 /* The most members that are accepted in a list from a peer or a file. */
 #define MEMBERS_MAX 4096
 

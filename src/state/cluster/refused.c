@@ -1,12 +1,12 @@
 /* Remembers the learners that this member has refused to add.
  *
- * The Raft log does not record whether a change was accepted, and for a learner that
- * depends on more than the log: on --max-learners at that time, and on whether the etcd
- * release still counted an updated learner as one. But a learner that publishes its
- * attributes has started, and one that is promoted has caught up, so the cluster has
- * accepted it. Either entry therefore adds it after all. A learner that never starts stays
+ * The Raft log does not record whether a change was accepted. For a learner that etcd or an
+ * older release has proposed, that depends on more than the log: on --max-learners at that time,
+ * and on whether the etcd release still counted an updated learner as one. But a learner that
+ * publishes its attributes has started, and one that is promoted has caught up, so the cluster
+ * has accepted it. Either entry therefore adds it after all. A learner that never starts stays
  * unknown here, which changes no quorum. After a restart, only the refusals since the WAL's
- * newest snapshot record are known. */
+ * newest snapshot record are known; node/members/missing.c covers the others. */
 #include "internal.h"
 
 /* Beyond this, the oldest is forgotten. Clients that retry get a new id each second. */
@@ -35,8 +35,11 @@ void cluster_note_refusal(struct cluster *cluster,
     struct cluster_member *known = refused_find(cluster, change->id);
     struct cluster_member member;
 
-    if (change->type == CLUSTER_REMOVE)
+    /* The learner's attributes may still follow its removal. */
+    if (change->type == CLUSTER_REMOVE && known != NULL) {
         refused_forget(cluster, change->id);
+        removed_add(cluster, change->id);
+    }
     if (members_find(cluster, change->id) != NULL ||
         cluster_is_removed(cluster, change->id) ||
         member_from_json(change->context, &member) < 0)
@@ -54,4 +57,10 @@ void cluster_note_refusal(struct cluster *cluster,
         list->members[list->n++] = cluster_member_copy(&member);
     }
     cluster_member_close(&member);
+}
+
+bool cluster_knows(const struct cluster *cluster, uint64_t id)
+{
+    return members_find(cluster, id) != NULL ||
+           cluster_is_removed(cluster, id) || refused_find(cluster, id) != NULL;
 }

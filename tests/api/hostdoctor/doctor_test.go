@@ -115,7 +115,7 @@ func TestHostDoctorFindsDamagedHost(t *testing.T) {
 	await(m2, "^(restart|setup) ", false)
 }
 
-// With a higher --max-learners, m3 accepts a second learner that the others refuse.
+// With a higher --max-learners, m3 accepts a second learner of etcd's that the others refuse.
 func TestHostDoctorReplacesMemberWithWrongList(t *testing.T) {
 	t.Parallel()
 	harness.ReleaseOnly(t)
@@ -126,7 +126,10 @@ func TestHostDoctorReplacesMemberWithWrongList(t *testing.T) {
 	paste(m3, "export ETCDCTL_ENDPOINTS=https://"+m3.Port(0)+"; etcdctl put kept value"+
 		"; until added=$(etcdctl member add a --learner --peer-urls https://"+m3.Port(2)+"); do sleep 1; done"+
 		`; spare=$(echo "$added" | awk '/^Member/ { print $2 }')`+
-		"; etcdctl member add b --learner --peer-urls https://"+m3.Port(10)+"; etcdctl member remove $spare")
+		"; until etcdctl member list | grep "+m3.Port(10)+"; do "+filepath.Join(harness.Root(), "tests/api/testdata/propose-learner.py")+
+		" https://"+m1.Port(1)+" https://"+m3.Port(10)+
+		fmt.Sprintf(" '%s' '%s' '%s'", m3.File("peer-ca.pem"), m3.File("peer.pem"), m3.File("peer.key"))+
+		"; sleep 1; done; etcdctl member remove $spare")
 	harness.Await(t, "the removal", func() bool {
 		command := await(m1, "^members m3: ", true).Command
 		return strings.HasPrefix(command, "chorad cluster remove m3 ") && shell(m1, command).Code == 0

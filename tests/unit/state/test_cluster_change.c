@@ -117,6 +117,50 @@ static void test_learners(void **state)
     have(m, 7, false, false);
 }
 
+static int add_with_limit(struct membership *m, uint64_t id, size_t limit)
+{
+    char *url = mem_printf("http://m%d:1", (int)id);
+    struct cluster_member learner = {
+        .id = id, .peer_urls = (char *[]){url, NULL}, .is_learner = true};
+    char *context = cluster_learner_json(&learner, limit);
+    int err = change(m, CLUSTER_ADD_LEARNER, id, context);
+
+    free(context);
+    free(url);
+    return err;
+}
+
+/* The member's own limit is 1. */
+static void test_limit_of_the_proposer_counts(void **state)
+{
+    struct membership *m = *state;
+
+    have(m, 5, false, true);
+    assert_int_equal(add_with_limit(m, 6, 0), ERR_TOO_MANY_LEARNERS);
+    assert_int_equal(add_with_limit(m, 6, 2), 0);
+    assert_int_equal(add_with_limit(m, 7, 2), 0);
+    assert_int_equal(add_with_limit(m, 8, 2), ERR_TOO_MANY_LEARNERS);
+    cluster_set_version(m->cluster, "3.5.0");
+    assert_int_equal(add_with_limit(m, 8, 3), ERR_TOO_MANY_LEARNERS);
+}
+
+static void test_refused_learner_is_known_after_its_removal(void **state)
+{
+    struct membership *m = *state;
+    struct cluster_change add = {
+        CLUSTER_ADD_LEARNER, 7,
+        text("{\"id\":7,\"peerURLs\":[\"http://x:1\"],\"isLearner\":true}")};
+
+    assert_false(cluster_knows(m->cluster, 7));
+    cluster_note_refusal(m->cluster, &add);
+    assert_true(cluster_knows(m->cluster, 7));
+    cluster_note_refusal(m->cluster,
+                         &(struct cluster_change){CLUSTER_REMOVE, 7});
+    assert_true(cluster_knows(m->cluster, 7));
+    cluster_set_attributes(m->cluster, 7, "late", NULL);
+    assert_null(cluster_find(m->cluster, 7));
+}
+
 static void test_promote(void **state)
 {
     struct membership *m = *state;
@@ -363,6 +407,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_add),
         TEST(test_learners),
+        TEST(test_limit_of_the_proposer_counts),
+        TEST(test_refused_learner_is_known_after_its_removal),
         TEST(test_promote),
         TEST(test_remove),
         TEST(test_update),

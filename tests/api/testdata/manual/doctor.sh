@@ -67,13 +67,15 @@ scenario_quorum() {
     cures 'quorum on [0-9a-f]+: .*never started'
 }
 
-# With a higher --max-learners, m3 accepts a second learner that the others refuse.
+# With a higher --max-learners, m3 accepts a second learner of etcd's that the others refuse.
 scenario_members() {
     local spare
     configure m3 ETCD_MAX_LEARNERS=2
     eventually on admin 'etcdctl member add a --learner --peer-urls https://m4:2380'
     spare=$(on admin "etcdctl member list | awk -F ', ' '/m4:2380/ { print \$1 }'")
-    on admin 'ETCDCTL_ENDPOINTS=https://m3:2379 etcdctl member add b --learner --peer-urls https://m4:2390'
+    # shellcheck disable=SC2154 # sandbox.sh sets $here
+    eventually on m2 "$here/../propose-learner.py https://m1:2380 https://m4:2390 /etc/chorad/{ca.pem,peer.pem,peer.key}
+        journalctl -u chorad | grep 'too many learner'"
     eventually on admin "etcdctl member remove $spare"
     eventually on admin "etcdctl move-leader $(id_of m3)"
     finds 'members on m3: .*m4:2390.*systemctl stop chorad'

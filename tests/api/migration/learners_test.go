@@ -1,0 +1,68 @@
+package migration
+
+// No member runs with fewer voters than the cluster has, whatever its --max-learners is.
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"chorad.tests/api/harness"
+)
+
+// forgetRefusals restarts the member after its next Raft snapshot.
+func forgetRefusals(t *testing.T, s *harness.Server) {
+	t.Helper()
+	saved := strings.Count(s.Log(), "saved snapshot record")
+	fill(t, s, 0, 220, 1, 10)
+	harness.Await(t, "a snapshot", func() bool { return strings.Count(s.Log(), "saved snapshot record") > saved })
+	switchTo(t, s, harness.Chorad(t))
+}
+
+// startUnequal starts a member that allows two learners, and a chorad member that allows one.
+func startUnequal(t *testing.T, binary string) (cluster *harness.Cluster, high, low *harness.Server) {
+	cluster = harness.NewCluster(t, oldOptions("--max-learners=2"), binary, "")
+	high, low = cluster.Members[0], cluster.Members[1]
+	low.AddArgs("--max-learners=1")
+	harness.Must(t, cluster.Run())
+	return cluster, high, low
+}
+
+func TestProposerDecidesAboutALearner(t *testing.T) {
+	t.Parallel()
+	cluster, high, low := startUnequal(t, "")
+	joiner, id := addAsSecondLearner(t, cluster, "")
+	requireSameList(t, low, high)
+
+	// The member with the higher limit must not accept what the other has refused.
+	if _, err := addLearner(t, low, "http://127.0.0.1:2"); err == nil || !strings.Contains(err.Error(), "too many learner") {
+		t.Fatalf("a second learner through the lower limit: %v", err)
+	}
+	fill(t, high, 0, 1, 1, 10)
+	requireSameList(t, low, high)
+
+	forgetRefusals(t, low)
+	harness.Must(t, joiner.Launch())
+	promote(t, cluster, joiner, id)
+	requireSameList(t, low, high)
+}
+
+// etcd's entries have no limit, so the member uses its own.
+func TestMemberThatMissesALearnerExits(t *testing.T) {
+	t.Parallel()
+	etcd := harness.Tool(t, "etcd")
+	cluster, high, low := startUnequal(t, etcd)
+	third, thirdID := joinAsLearner(t, cluster, etcd)
+	promote(t, cluster, third, thirdID)
+	joiner, id := addAsSecondLearner(t, cluster, etcd)
+	forgetRefusals(t, low)
+
+	// The new member could otherwise take its list from chorad, or never hear of its leader.
+	low.Shutdown(t)
+	harness.Must(t, joiner.Launch())
+	promote(t, cluster, joiner, id)
+	reason := fmt.Sprintf("member %x is missing from this member's list.*etcdctl member remove", id)
+	requireRefusal(t, low, reason)
+	requireRefusal(t, low, reason)
+	fill(t, high, 0, 1, 1, 10)
+}
