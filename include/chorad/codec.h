@@ -23,6 +23,19 @@ void codec_pack(struct buf *out, const ProtobufCMessage *message);
 ProtobufCMessage *codec_copy(const ProtobufCMessage *message,
                              struct arena *arena);
 
+/* The plain encoding is the one that the usual protobuf libraries write, in any order of the
+ * fields. It has only known fields with their own wire types, each at most once unless it is a
+ * list, and at most one of a oneof. It omits default values, and has the shortest varints.
+ * Decoders agree on its meaning, but not on that of the other valid encodings. */
+
+/* Returns whether `data` is a plain encoding. It supports messages of 64-bit integers, enums,
+ * booleans, bytes and such messages, and returns false for any other field. Types that can
+ * contain themselves must have passed codec_txn_depth first. */
+bool codec_is_plain(const ProtobufCMessageDescriptor *type, struct bytes data);
+/* Returns the plain encoding, in the arena. It drops the unknown fields of the message, which
+ * must be in an arena too. */
+struct bytes codec_pack_plain(ProtobufCMessage *message, struct arena *arena);
+
 /* Returns printable text for an encoded request, such as `key:"/a" value_size:5`. It has the
  * numbers, and the keys and names, but no value, password or token. It is cut after about 2 KiB.
  * The message may be malformed. */

@@ -1,5 +1,5 @@
 /* Decodes requests without copying, validates them, computes their cost and
- * required permissions, and wraps them for the Raft log. Pure: any thread uses
+ * required permissions, and encodes them for the Raft log. Pure: any thread uses
  * it before proposing or reading, and the loop again when it applies an
  * entry. */
 #ifndef CHORAD_REQUEST_H
@@ -61,8 +61,15 @@ struct request_stamp {
     uint64_t auth_rev;
 };
 
+/* Returns the plain encoding (chorad/codec.h) of a client's request, which request_unpack must
+ * accept. Only that form may be proposed, because etcd's releases read other encodings
+ * differently: some take an explicit empty range_end for "all later keys", and crash on a field
+ * with another wire type. The result is `request` itself if possible, or else in the arena. */
+struct bytes request_plain(enum request_kind kind, struct bytes request,
+                           struct arena *arena);
+
 /* Returns an InternalRaftRequest with the stamp as its header, followed by the
- * request's bytes as received. The caller owns the one reference. */
+ * request's bytes. The caller owns the one reference. */
 struct shared *request_wrap(const struct request_stamp *stamp,
                             enum request_kind kind, struct bytes request);
 /* Returns the size of request_wrap's result for a request of `len` bytes. */
@@ -119,6 +126,11 @@ struct request_auth {
  * ERR_MALFORMED; ERR_INVALID: a string is not UTF-8. */
 int request_read_auth(uint32_t kind, struct bytes data,
                       struct request_auth *out);
+/* Returns the plain encoding of the fields that this kind of Auth request has in etcd, in the
+ * arena. */
+struct bytes request_write_auth(enum request_kind kind,
+                                const struct request_auth *req,
+                                struct arena *arena);
 
 /* ---- request types in the Raft log (pure) ---- */
 

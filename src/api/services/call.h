@@ -275,8 +275,9 @@ struct call_proposal {
 struct proposal_queue *proposal_queue_open(struct services *services);
 void proposal_queue_close(struct proposal_queue *queue);
 
-/* Checks the size and proposes the payload, unless `client` gives up first. The payload
- * must live as long as the call. `done` may run before this returns. */
+/* Checks the size and proposes the payload's plain encoding, unless `client` gives up first. The
+ * payload must have been decoded without an error, and must live as long as the call. `done`
+ * may run before this returns. */
 void call_proposal_start(struct call_proposal *proposal, enum request_kind kind,
                          struct bytes payload, struct node_client client);
 

@@ -1,7 +1,8 @@
 /* Lists the v3 request types that chorad applies from the Raft log, and how to
- * decode each. */
+ * decode and encode each. */
 #include "chorad/request.h"
 
+#include "chorad/base/check.h"
 #include "chorad/codec.h"
 #include "raft_internal.pb-c.h"
 
@@ -93,4 +94,20 @@ void *request_unpack(const struct request_type *type, struct bytes data,
     if (type->kind == REQUEST_TXN && codec_txn_depth(data) < 0)
         return NULL;
     return codec_unpack(type->message, arena, data);
+}
+
+/* The new encoding is made from what chorad's decoder has read, so it has the meaning that the
+ * services have validated. Auth requests are rare, and are always encoded again. */
+struct bytes request_plain(enum request_kind kind, struct bytes request,
+                           struct arena *arena)
+{
+    const struct request_type *type = request_type_of(kind);
+    void *decoded;
+
+    if (type->message != NULL && codec_is_plain(type->message, request))
+        return request;
+    decoded = request_unpack(type, request, arena);
+    CHECK(decoded != NULL);
+    return type->message != NULL ? codec_pack_plain(decoded, arena)
+                                 : request_write_auth(kind, decoded, arena);
 }

@@ -15,7 +15,7 @@ bool auth_request_read(struct rpc_call *call, uint32_t kind,
     return err == 0;
 }
 
-/* Checks the request and proposes it unchanged. */
+/* Checks the request and proposes it. */
 static void pass_on(struct rpc_call *call, enum service_type type,
                     enum request_kind kind)
 {

@@ -145,7 +145,7 @@ static void start_proposal(struct call_proposal *p, enum request_kind kind,
 {
     p->back.run = proposal_back;
     p->request.kind = kind;
-    p->request.payload = payload;
+    p->request.payload = request_plain(kind, payload, &p->call->arena);
     p->request.done = proposal_done;
     p->request.client = client;
     p->request.rest = rest;

@@ -1,6 +1,6 @@
 /* Implements the KV service; read.c and range_stream.c serve its reads. Other
- * requests are validated here, proposed exactly as the client sent them, and
- * receive their response once they are applied. */
+ * requests are validated here and proposed, and receive their response once they
+ * are applied. */
 #include "services/kv.h"
 
 #include "range_stream.h"

@@ -1,7 +1,8 @@
-/* Decodes the Auth service's requests by hand. protobuf-c ends a string at its
- * first zero byte, and "root\0x" must not be taken for root. */
+/* Decodes and encodes the Auth service's requests by hand. protobuf-c ends a string
+ * at its first zero byte, and "root\0x" must not be taken for root. */
 #include "chorad/request.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/pb.h"
 #include "chorad/base/utf8.h"
 
@@ -22,6 +23,10 @@ enum slot {
 };
 
 #define FIELDS 4
+
+/* authpb.UserAddOptions and authpb.Permission (proto/auth.proto). */
+enum { OPTIONS_NO_PASSWORD = 1 };
+enum { PERMISSION_TYPE = 1, PERMISSION_KEY = 2, PERMISSION_END = 3 };
 
 struct shape {
     uint32_t kind;
@@ -57,6 +62,8 @@ static const struct shape *shape_of(uint32_t kind)
     return NULL;
 }
 
+/* ---- decoding ---- */
+
 /* As in proto3, a repeated occurrence of the message is merged, and its fields
  * override the earlier ones. */
 static int read_user_options(struct bytes data, struct request_auth *out)
@@ -66,7 +73,7 @@ static int read_user_options(struct bytes data, struct request_auth *out)
     int err;
 
     while ((err = pb_next(&r, &field)) > 0)
-        if (field.number == 1 && field.wire == PB_VARINT)
+        if (field.number == OPTIONS_NO_PASSWORD && field.wire == PB_VARINT)
             out->no_password = field.value != 0;
     return err;
 }
@@ -80,11 +87,11 @@ static int read_asked_permission(struct bytes data, struct request_auth *out)
 
     out->has_permission = true;
     while ((err = pb_next(&r, &field)) > 0) {
-        if (field.number == 1 && field.wire == PB_VARINT)
+        if (field.number == PERMISSION_TYPE && field.wire == PB_VARINT)
             out->permission.type = (int32_t)field.value;
-        else if (field.number == 2 && field.wire == PB_LEN)
+        else if (field.number == PERMISSION_KEY && field.wire == PB_LEN)
             out->permission.key = field.bytes;
-        else if (field.number == 3 && field.wire == PB_LEN)
+        else if (field.number == PERMISSION_END && field.wire == PB_LEN)
             out->permission.end = field.bytes;
     }
     return err;
@@ -166,4 +173,56 @@ int request_read_auth(uint32_t kind, struct bytes data,
             break;
     }
     return err;
+}
+
+/* ---- encoding ---- */
+
+/* An upper bound on the bytes of a request's keys, lengths and numbers. */
+#define FRAMING_MAX 64
+
+static uint8_t *write_user_options(uint8_t *at, uint32_t number)
+{
+    at = pb_put_len(at, number, pb_u64_size(OPTIONS_NO_PASSWORD, 1));
+    return pb_put_u64(at, OPTIONS_NO_PASSWORD, 1);
+}
+
+static uint8_t *write_permission(uint8_t *at, uint32_t number,
+                                 const struct auth_permission *permission)
+{
+    uint64_t type = (uint64_t)(int64_t)permission->type;
+
+    at = pb_put_len(at, number,
+                    pb_u64_size(PERMISSION_TYPE, type) +
+                        pb_bytes_size(PERMISSION_KEY, permission->key) +
+                        pb_bytes_size(PERMISSION_END, permission->end));
+    at = pb_put_u64(at, PERMISSION_TYPE, type);
+    at = pb_put_bytes(at, PERMISSION_KEY, permission->key);
+    return pb_put_bytes(at, PERMISSION_END, permission->end);
+}
+
+struct bytes request_write_auth(enum request_kind kind,
+                                const struct request_auth *req,
+                                struct arena *arena)
+{
+    const struct shape *shape = shape_of(kind);
+    struct request_auth fields = *req;
+    uint8_t *out = arena_alloc(
+        arena, FRAMING_MAX + req->name.len + req->password.len +
+                   req->hashed.len + req->role.len + req->token.len +
+                   req->permission.key.len + req->permission.end.len);
+    uint8_t *at = out;
+
+    CHECK(shape != NULL);
+    for (uint32_t number = 1; number <= FIELDS; number++) {
+        enum slot slot = shape->fields[number - 1];
+        const struct bytes *text = slot_in(slot, &fields);
+
+        if (text != NULL)
+            at = pb_put_bytes(at, number, *text);
+        else if (slot == OPTIONS && req->no_password)
+            at = write_user_options(at, number);
+        else if (slot == PERMISSION && req->has_permission)
+            at = write_permission(at, number, &req->permission);
+    }
+    return bytes_of(out, (size_t)(at - out));
 }
