@@ -110,6 +110,9 @@ void apply_free(struct apply *apply);
 /* Sets the Raft term for the headers of later responses. */
 void apply_set_term(struct apply *apply, uint64_t term);
 
+/* Returns whether this kind of request always needs the root role. Pure. */
+bool apply_needs_root(uint32_t kind);
+
 /* An entry to apply, with its options. */
 struct apply_job {
     const struct raft_entry *entry;

@@ -260,8 +260,9 @@ struct auth_permission {
     struct bytes key;
     struct bytes end;
 };
-/* Grants a permission to a role. ERR_AUTH_MGMT: the key is empty, or the end is not
- * after it; ERR_ROLE_NOT_FOUND. */
+/* ERR_AUTH_MGMT: the key is empty, or the end is not after it. Pure. */
+int auth_check_permission(struct auth_permission permission);
+/* Grants a permission to a role. Errors as for auth_check_permission; ERR_ROLE_NOT_FOUND. */
 int auth_role_grant(struct auth *auth, struct bytes name,
                     struct auth_permission permission);
 /* Revokes a role's permission. ERR_ROLE_NOT_FOUND, ERR_PERMISSION_NOT_GRANTED. */

@@ -119,6 +119,7 @@ struct node_downgrade {
     const char *version; /* unused by CANCEL; borrowed until `done` */
     void (*done)(struct node_downgrade *downgrade);
     int err;
+    uint64_t etcd34_member; /* the cause of ERR_NOT_CAPABLE */
 
     /* Private to the node. */
     struct members *members;

@@ -35,6 +35,8 @@ struct node_request {
     struct bytes payload; /* the encoded request; borrowed until `done` */
     struct bytes user;    /* while auth is on; borrowed by node_propose only */
     uint64_t auth_rev;
+    /* The plaintext of a hash in the payload, which only etcd 3.4 needs; borrowed until `done`. */
+    struct bytes password;
     /* Once the client has given up, a request that is in no log ends with ERR_DEADLINE
      * or ERR_CANCELED. It could otherwise replace what the client has written since. */
     struct node_client client;
@@ -47,6 +49,7 @@ struct node_request {
     int err;
     struct buf body;  /* the encoded response; `done` must take or close it */
     int64_t revision; /* that its entry has created, or 0 */
+    uint64_t etcd34_member; /* the cause of ERR_NOT_CAPABLE */
 
     /* Monotonic, for traces and the slow-request log; 0 if it did not happen. */
     uint64_t queued_ns;

@@ -179,6 +179,8 @@ bool request_txn_is_serializable(const Etcdserverpb__TxnRequest *req);
 uint64_t request_put_cost(const Etcdserverpb__PutRequest *req);
 uint64_t request_txn_cost(const Etcdserverpb__TxnRequest *req);
 #define REQUEST_LEASE_COST 64
+/* Returns whether the NOSPACE alarm refuses a result of request_unpack. */
+bool request_needs_space(uint32_t kind, const void *req);
 
 /* ---- permission checks: any thread, but with a lessor only the loop ---- */
 
@@ -198,5 +200,9 @@ int request_permit_txn(struct auth *auth, const struct lessor *lessor,
  * lease. */
 int request_permit_lease(struct auth *auth, const struct lessor *lessor,
                          const struct auth_who *who, int64_t id, bool write);
+/* Checks a result of request_unpack that needs permission for its keys or for those of a lease.
+ * Other kinds pass, also if they need the root role. */
+int request_permit(struct auth *auth, const struct lessor *lessor,
+                   const struct auth_who *who, uint32_t kind, const void *req);
 
 #endif

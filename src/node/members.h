@@ -56,7 +56,6 @@ struct members {
 
     struct version_poll *version_poll; /* in progress, or NULL */
     uint64_t version_due_ns;           /* 0: at once */
-    bool etcd34_logged; /* a request was refused because of etcd 3.4 */
 
     struct members_metrics metrics;
 };
@@ -152,10 +151,11 @@ void members_put_version(const struct members *members, struct buf *out);
 void members_downgrade(struct members *members,
                        struct node_downgrade *downgrade);
 
-/* ---- etcd34.c: members that run etcd 3.4 ---- */
+/* ---- etcd34.c, older_etcd.c: members that run an older etcd ---- */
 
 /* The engine's `adapt` hook. While a member may run etcd 3.4, replaces the request's
- * entry with the form which that version applies; ERR_NOT_CAPABLE if there is none. */
+ * entry with the form which that version applies; ERR_NOT_CAPABLE if there is none. Other errors:
+ * the request must fail, but an older etcd would carry it out. */
 int members_adapt_request(struct members *members,
                           struct node_request *request);
 /* False: members_adapt_request needs the current cluster version to decide, so the

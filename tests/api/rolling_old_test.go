@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"chorad.tests/api/harness"
@@ -36,7 +34,7 @@ func TestRollingFromOldEtcd(t *testing.T) {
 				replaceProgram(t, cluster, load, s, harness.Chorad(t))
 				if s == first {
 					lead(t, cluster, first)
-					checkRequestsAddedIn35(t, first, version != "3.4")
+					checkRequestsAddedIn35(t, first)
 					load.SetEndpoints(first.Endpoint)
 					catchUpBySnapshot(t, first, cluster.Members[2])
 					load.SetEndpoints(cluster.Endpoints()...)
@@ -48,7 +46,7 @@ func TestRollingFromOldEtcd(t *testing.T) {
 			_, _ = httpClient(t, first).Revoke(timeout(t), load.Lease)
 			auditAll(t, cluster, book, 0)
 			awaitClusterVersion(t, first, "3.7")
-			checkRequestsAddedIn35(t, first, true)
+			checkRequestsAddedIn35(t, first)
 		})
 	}
 }
@@ -122,20 +120,15 @@ func assertAllApply(t *testing.T, members []*harness.Server) {
 	}
 }
 
-func checkRequestsAddedIn35(t *testing.T, s *harness.Server, allowed bool) {
+func checkRequestsAddedIn35(t *testing.T, s *harness.Server) {
 	t.Helper()
 	client := httpClient(t, s)
 	_, statusErr := client.AuthStatus(timeout(t))
 	_, addErr := client.UserAdd(timeout(t), "user", "secret")
 	_, changeErr := client.UserChangePassword(timeout(t), "user", "other")
 	_, _ = client.UserDelete(timeout(t), "user")
-	want := rpctypes.ErrNotCapable
-	if allowed {
-		want = nil
-	}
-	results := []error{statusErr, addErr, changeErr}
-	if slices.ContainsFunc(results, func(err error) bool { return !errors.Is(err, want) }) {
-		t.Errorf("AuthStatus, UserAdd, UserChangePassword: %v, want %v", results, want)
+	if err := errors.Join(statusErr, addErr, changeErr); err != nil {
+		t.Errorf("AuthStatus, UserAdd or UserChangePassword: %v", err)
 	}
 }
 

@@ -285,6 +285,15 @@ void call_proposal_start(struct call_proposal *proposal, enum request_kind kind,
 void call_propose(struct rpc_call *call, enum service_type type,
                   enum request_kind kind, struct bytes payload);
 
+/* The same, for a payload that has the hash of `password`. */
+void call_propose_password(struct rpc_call *call, enum service_type type,
+                           enum request_kind kind, struct bytes payload,
+                           struct bytes password);
+/* Fails the call with ERR_NOT_CAPABLE, the member and the remedy. `lack` says why etcd 3.4
+ * cannot apply the request. */
+void call_fail_for_etcd34(struct rpc_call *call, uint64_t member,
+                          const char *lack);
+
 /* Returns a positive lease id that has not been generated before. */
 int64_t call_lease_id(const struct rpc_call *call);
 

@@ -32,6 +32,7 @@ static void downgrade_proposed(struct node_request *request)
     struct node_downgrade *downgrade = p->downgrade;
     int err = request->err;
 
+    downgrade->etcd34_member = request->etcd34_member;
     free(p);
     finish_downgrade(downgrade, err);
 }

@@ -1,6 +1,6 @@
-/* Keeps entries that etcd 3.4 cannot apply out of the Raft log while a member may
- * still run that version. etcd 3.4 panics on a request type that it does not know,
- * and again at every restart. */
+/* Gives entries a form that etcd 3.4 applies as chorad does, while a member may still run that
+ * version. A member that is down or has never started counts too, because it gets the entries
+ * later. etcd 3.4 panics on a request type that it does not know, and again at every restart. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -28,40 +28,45 @@ static int64_t minor_of(const char *version)
                                                                     : 0;
 }
 
-enum peer_versions { PEERS_CAPABLE, PEERS_UNKNOWN, PEERS_OLD };
-
-static enum peer_versions peer_versions(const struct members *members)
+/* Returns a peer whose last reported minor version is from `from` to before `to`, or 0. The
+ * version of a peer that has not been in contact is 0. */
+static uint64_t peer_with_minor(const struct members *members, unsigned from,
+                                unsigned to)
 {
-    enum peer_versions result = PEERS_CAPABLE;
+    const struct remote *remote = &members->remote;
 
-    for (size_t i = 0;
-         members->remote.peers != NULL && i < members->remote.peer_ids.count;
+    for (size_t i = 0; remote->peers != NULL && i < remote->peer_ids.count;
          i++) {
-        unsigned minor = peers_minor_version(members->remote.peers,
-                                             members->remote.peer_ids.ids[i]);
+        unsigned minor =
+            peers_minor_version(remote->peers, remote->peer_ids.ids[i]);
 
-        if (minor == 0)
-            result = PEERS_UNKNOWN;
-        else if (minor < MINOR_CAPABLE)
-            return PEERS_OLD;
+        if (minor >= from && minor < to)
+            return remote->peer_ids.ids[i];
     }
-    return result;
+    return 0;
 }
 
-/* The cluster version stands in for members that have not been in contact. */
-static bool may_have_etcd34(const struct members *members)
+/* Returns a member that may run etcd 3.4, or 0. The cluster version stands in for members that
+ * have not been in contact. */
+static uint64_t find_etcd34(const struct members *members)
 {
     int64_t minor = cluster_minor_version(members->domain->cluster);
-    enum peer_versions peers = peer_versions(members);
+    bool is_old = minor > 0 && minor < MINOR_CAPABLE;
 
-    return peers == PEERS_OLD ||
-           (peers == PEERS_UNKNOWN && minor > 0 && minor < MINOR_CAPABLE);
+    return peer_with_minor(members, is_old ? 0 : 1, MINOR_CAPABLE);
 }
 
 bool members_versions_known(const struct members *members)
 {
     return cluster_minor_version(members->domain->cluster) >= MINOR_CAPABLE ||
-           peer_versions(members) != PEERS_UNKNOWN;
+           peer_with_minor(members, 1, MINOR_CAPABLE) != 0 ||
+           peer_with_minor(members, 0, 1) == 0;
+}
+
+static void replace_entry(struct node_request *request, struct shared *entry)
+{
+    shared_unref(request->entry);
+    request->entry = entry;
 }
 
 /* ---- the v2 requests that etcd 3.4 uses instead ---- */
@@ -79,8 +84,7 @@ static void rewrite_as_v2_put(struct node_request *request, const char *path,
     at = pb_put_bytes(at, V2_METHOD, bytes_of_string("PUT"));
     at = pb_put_bytes(at, V2_PATH, bytes_of_string(path));
     (void)pb_put_bytes(at, V2_VALUE, bytes_of_string(value));
-    shared_unref(request->entry);
-    request->entry = entry;
+    replace_entry(request, entry);
 }
 
 static void rewrite_attributes(const struct members *members,
@@ -118,24 +122,74 @@ static void rewrite_version(struct node_request *request)
     membershippb__cluster_version_set_request__free_unpacked(req, NULL);
 }
 
-/* ---- each proposal ---- */
+/* ---- the Auth requests that have changed since etcd 3.4 ---- */
 
-static int refuse_for_etcd34(struct members *members, const char *request)
+void members_read_proposer(const struct node_request *request,
+                           struct auth_who *who)
 {
-    if (!members->etcd34_logged)
-        log_warn("refused a request that etcd 3.4 cannot apply; retry when all "
-                 "members "
-                 "are running chorad or etcd 3.5 or later",
-                 LOG_STR("request", request));
-    members->etcd34_logged = true;
-    return ERR_NOT_CAPABLE;
+    request_find_who(&(struct raft_entry){.data = request->entry->data,
+                                          .len = request->entry->len},
+                     who);
 }
 
-int members_adapt_request(struct members *members, struct node_request *request)
+/* A request can be adapted more than once, so this starts from its payload and not its entry. */
+static struct shared *wrap_again(const struct node_request *request,
+                                 struct bytes payload)
 {
-    if (request->conf_change || request->kind < REQUEST_AUTH_STATUS ||
-        !may_have_etcd34(members))
-        return 0;
+    struct auth_who who;
+
+    members_read_proposer(request, &who);
+    return request_wrap(
+        &(struct request_stamp){request->id, auth_name(&who), who.rev},
+        request->kind, payload);
+}
+
+/* The entry gets a second request, UserList. etcd 3.4 sees only that one, later releases prefer
+ * AuthStatus, and chorad takes the last. Neither request changes anything. */
+static void rewrite_auth_status(struct node_request *request)
+{
+    struct shared *status = wrap_again(request, request->payload);
+    struct shared *both =
+        shared_new(pb_len_size(REQUEST_USER_LIST, 0) + status->len);
+
+    memcpy(pb_put_len(both->data, REQUEST_USER_LIST, 0), status->data,
+           status->len);
+    shared_unref(status);
+    replace_entry(request, both);
+}
+
+/* etcd 3.4 ignores the hash, and hashes the plaintext itself. Later releases and chorad prefer
+ * the hash. */
+static int add_plaintext_password(struct node_request *request)
+{
+    struct arena arena = {0};
+    struct request_auth req;
+    int err = request_read_auth(request->kind, request->payload, &req);
+
+    if (err < 0 || req.no_password)
+        return err;
+    /* Without the plaintext, etcd 3.4 would accept an empty password for the user. */
+    if (request->kind == REQUEST_USER_CHANGE_PASSWORD &&
+        request->password.len == 0)
+        return ERR_NOT_CAPABLE;
+    log_warn("writing a password to the Raft log in plaintext, as etcd 3.4 "
+             "does, because a member may run that version",
+             LOG_BYTES("user-name", req.name.data, req.name.len),
+             LOG_HEX("member-id", request->etcd34_member),
+             LOG_STR("remedy", "start that member with chorad, or remove it"));
+    req.password = request->password;
+    replace_entry(
+        request,
+        wrap_again(request, request_write_auth(request->kind, &req, &arena)));
+    arena_close(&arena);
+    return 0;
+}
+
+/* ---- each proposal ---- */
+
+static int adapt_to_etcd34(const struct members *members,
+                           struct node_request *request)
+{
     switch (request->kind) {
     case REQUEST_MEMBER_ATTR:
         rewrite_attributes(members, request);
@@ -143,17 +197,29 @@ int members_adapt_request(struct members *members, struct node_request *request)
     case REQUEST_CLUSTER_VERSION:
         rewrite_version(request);
         return 0;
-    /* etcd 3.4 ignores the hashed password, and would store an empty password. */
-    case REQUEST_USER_ADD:
-        return refuse_for_etcd34(members, "UserAdd");
-    case REQUEST_USER_CHANGE_PASSWORD:
-        return refuse_for_etcd34(members, "UserChangePassword");
     case REQUEST_AUTH_STATUS:
-        return refuse_for_etcd34(members, "AuthStatus");
+        rewrite_auth_status(request);
+        return 0;
+    case REQUEST_USER_ADD:
+    case REQUEST_USER_CHANGE_PASSWORD:
+        return add_plaintext_password(request);
     case REQUEST_DOWNGRADE_INFO:
     case REQUEST_DOWNGRADE_TEST:
-        return refuse_for_etcd34(members, "Downgrade");
+        return ERR_NOT_CAPABLE;
     default:
         return 0;
     }
+}
+
+int members_adapt_request(struct members *members, struct node_request *request)
+{
+    int err;
+
+    if (request->conf_change)
+        return 0;
+    err = members_check_for_older_etcd(members, request);
+    if (err < 0 || request->kind < REQUEST_AUTH_STATUS)
+        return err;
+    request->etcd34_member = find_etcd34(members);
+    return request->etcd34_member != 0 ? adapt_to_etcd34(members, request) : 0;
 }

@@ -8,6 +8,15 @@
 
 void members_promote(struct members *members, struct node_change *change);
 
+/* ---- etcd34.c, older_etcd.c ---- */
+
+/* Reads the user and the auth revision from the entry of a request that is not proposed yet. */
+void members_read_proposer(const struct node_request *request,
+                           struct auth_who *who);
+/* Returns the error with which a request must be refused instead of proposed, or 0. */
+int members_check_for_older_etcd(const struct members *members,
+                                 const struct node_request *request);
+
 /* ---- peers.c ---- */
 
 void members_forget_peer(struct members *members, uint64_t id);

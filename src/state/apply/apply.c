@@ -53,44 +53,14 @@ bool apply_within_quota(const struct apply *apply, uint64_t cost)
                apply->config.quota_bytes;
 }
 
-/* This function and the next reject the same writes as etcd's applierV3Capped
- * and applierV3Corrupt. Otherwise the stores would diverge in a cluster of etcd
- * and chorad members. */
-static bool refused_without_space(uint32_t kind, const void *req)
-{
-    return kind == REQUEST_PUT || kind == REQUEST_LEASE_GRANT ||
-           (kind == REQUEST_TXN && request_txn_cost(req) > 0);
-}
-
+/* This function and request_needs_space reject the same writes as etcd's
+ * applierV3Corrupt and applierV3Capped. Otherwise the stores would diverge in a
+ * cluster of etcd and chorad members. */
 static bool refused_when_corrupt(uint32_t kind)
 {
     return kind == REQUEST_PUT || kind == REQUEST_TXN ||
            kind == REQUEST_DELETE_RANGE || kind == REQUEST_COMPACTION ||
            kind == REQUEST_LEASE_GRANT || kind == REQUEST_LEASE_REVOKE;
-}
-
-/* Checks the requests that need permission for their keys or for the keys of a
- * lease. Other requests pass here; apply_known checks those that need the root
- * role. */
-static int check_permission(const struct apply_context *ctx, uint32_t kind,
-                            const void *req)
-{
-    const struct apply_config *config = &ctx->apply->config;
-    const Etcdserverpb__LeaseRevokeRequest *revoke = req;
-
-    switch (kind) {
-    case REQUEST_PUT:
-        return request_permit_put(config->auth, config->lessor, &ctx->who, req);
-    case REQUEST_DELETE_RANGE:
-        return request_permit_delete(config->auth, &ctx->who, req);
-    case REQUEST_TXN:
-        return request_permit_txn(config->auth, config->lessor, &ctx->who, req);
-    case REQUEST_LEASE_REVOKE:
-        return request_permit_lease(config->auth, config->lessor, &ctx->who,
-                                    revoke->id, true);
-    default:
-        return 0;
-    }
 }
 
 static int apply_by_kind(struct apply_context *ctx, uint32_t kind,
@@ -145,10 +115,11 @@ static int apply_if_allowed(struct apply_context *ctx, uint32_t kind,
         return ERR_CORRUPT_CLUSTER;
     /* Deletes and compactions stay allowed, because they free space. */
     if (alarms_active(config->alarms, ALARM_NOSPACE) &&
-        refused_without_space(kind, req))
+        request_needs_space(kind, req))
         return ERR_NO_SPACE;
     if (ctx->auth_on)
-        err = check_permission(ctx, kind, req);
+        err =
+            request_permit(config->auth, config->lessor, &ctx->who, kind, req);
     return err == 0 ? apply_by_kind(ctx, kind, req) : err;
 }
 

@@ -111,6 +111,16 @@ static struct bytes prefix_of_login(const struct apply_job *job,
     return req->token;
 }
 
+/* etcd 3.4 puts the entry's own index into a simple token, and later releases that of the entry
+ * before. A token is valid at an etcd member only if it has the same text there. */
+static uint64_t token_index(const struct apply_context *ctx)
+{
+    uint64_t index = ctx->job->entry->index;
+
+    return cluster_minor_version(ctx->apply->config.cluster) == 4 ? index
+                                                                  : index - 1;
+}
+
 /* The proposing member has already identified the user: by password, or by an
  * earlier token (remote/admin_request.c). After a password check, it uses the
  * auth revision to detect whether the password may have changed since. */
@@ -123,7 +133,7 @@ static int authenticate(struct apply_context *ctx,
         .name = req->name,
         .prefix = prefix_of_login(job, req),
         .prefix_digest = req->prefix_digest,
-        .index = job->entry->index - 1,
+        .index = token_index(ctx),
         .is_dated = req->login_wall_ns != 0 &&
                     req->login_wall_ns <= job->wall_ns + AUTH_CLOCK_SKEW_NS};
     int err;

@@ -95,8 +95,6 @@ int apply_compaction(struct apply_context *ctx,
 
 /* ---- auth.c ---- */
 
-/* Returns whether this kind of request always needs the root role. */
-bool apply_needs_root(uint32_t kind);
 /* Returns whether this kind is skipped unless wanted: UserGet, RoleGet and
  * AuthStatus, which change nothing. */
 bool apply_is_read_only(uint32_t kind);

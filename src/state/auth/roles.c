@@ -95,12 +95,13 @@ static struct role *copy_role(const struct role *old)
     return role;
 }
 
-static bool is_key_range(struct bytes key, struct bytes end)
+int auth_check_permission(struct auth_permission permission)
 {
-    if (key.len == 0)
-        return false;
-    return end.len == 0 || bytes_cmp(key, end) < 0 ||
-           (end.len == 1 && end.data[0] == 0);
+    struct bytes end = permission.end;
+    bool is_range = end.len == 0 || bytes_cmp(permission.key, end) < 0 ||
+                    (end.len == 1 && end.data[0] == 0);
+
+    return permission.key.len > 0 && is_range ? 0 : ERR_AUTH_MGMT;
 }
 
 /* Returns the permission that a grant updates, or NULL if the grant adds one.
@@ -124,9 +125,10 @@ int auth_role_grant(struct auth *auth, struct bytes name,
     const struct role *old = find_role(auth, name);
     struct auth_permission *there;
     struct role *role;
+    int err = auth_check_permission(permission);
 
-    if (!is_key_range(permission.key, permission.end))
-        return ERR_AUTH_MGMT;
+    if (err < 0)
+        return err;
     if (old == NULL)
         return ERR_ROLE_NOT_FOUND;
     role = copy_role(old);

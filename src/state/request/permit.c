@@ -106,3 +106,22 @@ int request_permit_lease(struct auth *auth, const struct lessor *lessor,
         err = lessor_each_key(lessor, id, permit_key, &p);
     return err == ERR_LEASE_NOT_FOUND ? 0 : err;
 }
+
+int request_permit(struct auth *auth, const struct lessor *lessor,
+                   const struct auth_who *who, uint32_t kind, const void *req)
+{
+    const Etcdserverpb__LeaseRevokeRequest *revoke = req;
+
+    switch (kind) {
+    case REQUEST_PUT:
+        return request_permit_put(auth, lessor, who, req);
+    case REQUEST_DELETE_RANGE:
+        return request_permit_delete(auth, who, req);
+    case REQUEST_TXN:
+        return request_permit_txn(auth, lessor, who, req);
+    case REQUEST_LEASE_REVOKE:
+        return request_permit_lease(auth, lessor, who, revoke->id, true);
+    default:
+        return 0;
+    }
+}

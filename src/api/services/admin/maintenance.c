@@ -288,6 +288,14 @@ static char *short_version(const char *version, struct arena *arena)
     return out;
 }
 
+static void refuse_downgrade(struct loop_job *job)
+{
+    const struct downgrade *downgrade = job->state;
+
+    call_fail_for_etcd34(job->call, downgrade->node.etcd34_member,
+                         "has no downgrades");
+}
+
 /* The response has the current cluster version, not the target version. */
 static void downgraded(struct node_downgrade *node)
 {
@@ -299,6 +307,11 @@ static void downgraded(struct node_downgrade *node)
         ETCDSERVERPB__DOWNGRADE_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header = call_pb_header(job->call);
 
+    if (node->err == ERR_NOT_CAPABLE) {
+        job->reply = refuse_downgrade;
+        loop_job_resume(job, 0);
+        return;
+    }
     if (node->err == 0) {
         out.header = &header;
         if (version != NULL)

@@ -15,6 +15,7 @@
 #include "proposal_queue.h"
 
 #include "chorad/base/clock.h"
+#include <inttypes.h>
 
 /* An upper bound on the bytes that request_wrap adds, excluding the user
  * name. */
@@ -164,6 +165,19 @@ void call_proposal_start(struct call_proposal *p, enum request_kind kind,
     start_proposal(p, kind, payload, client, NULL);
 }
 
+void call_fail_for_etcd34(struct rpc_call *call, uint64_t member,
+                          const char *lack)
+{
+    struct errmsg msg;
+
+    (void)err_set(&msg, ERR_NOT_CAPABLE,
+                  "%s: member %" PRIx64 " may run etcd 3.4, which %s; start "
+                  "that member with chorad, or remove it with `etcdctl member "
+                  "remove %" PRIx64 "`",
+                  err_text(ERR_NOT_CAPABLE), member, lack, member);
+    rpc_fail_text(call, GRPC_FAILED_PRECONDITION, msg.text);
+}
+
 static void respond_proposal(struct call_proposal *p)
 {
     struct node_request *request = &p->request;
@@ -175,6 +189,9 @@ static void respond_proposal(struct call_proposal *p)
         access_reply_remainder(call, NULL, &request->body, request->rest);
     } else if (request->err == 0) {
         rpc_reply(call, &request->body);
+    } else if (request->err == ERR_NOT_CAPABLE) {
+        call_fail_for_etcd34(call, request->etcd34_member,
+                             "needs the new password in plaintext");
     } else {
         buf_close(&request->body);
         rpc_fail(call, request->err);
@@ -196,8 +213,9 @@ static struct query_remainder *remainder_for(struct rpc_call *call,
     return rest;
 }
 
-void call_propose(struct rpc_call *call, enum service_type type,
-                  enum request_kind kind, struct bytes payload)
+void call_propose_password(struct rpc_call *call, enum service_type type,
+                           enum request_kind kind, struct bytes payload,
+                           struct bytes password)
 {
     struct call_proposal *p = arena_alloc(&call->arena, sizeof(*p));
 
@@ -205,8 +223,15 @@ void call_propose(struct rpc_call *call, enum service_type type,
     p->type = type;
     p->start_ns = call->start_ns;
     p->done = respond_proposal;
+    p->request.password = password;
     start_proposal(p, kind, payload, call_client(call),
                    remainder_for(call, kind));
+}
+
+void call_propose(struct rpc_call *call, enum service_type type,
+                  enum request_kind kind, struct bytes payload)
+{
+    call_propose_password(call, type, kind, payload, (struct bytes){0});
 }
 
 int64_t call_lease_id(const struct rpc_call *call)

@@ -1,0 +1,173 @@
+/* Keeps requests out of the Raft log that this member would refuse when it applies them, but that
+ * an etcd member before 3.7 may carry out. The members would differ afterwards.
+ *
+ *   Request                                           Some of those releases
+ *   A grant without a permission                      crash, and again at each restart
+ *   An alarm of an unknown type                       crash
+ *   A grant whose key range is invalid                store it
+ *   Any request during an alarm                       check no permissions
+ *   A nested transaction                              check no permissions, and accept its puts
+ *                                                     during NOSPACE
+ *   A transaction's put with a lease or prev_kv       check no permissions for those two
+ *   A transaction's range                             check neither permissions nor the revision
+ *
+ * A request that every release refuses is proposed. This member may lag, and only the log can tell
+ * whether the caller has just been granted a permission. */
+#include "internal.h"
+
+/* From this cluster version on, every member makes these checks itself. */
+#define MINOR_STRICT 7
+
+/* ---- the checks of apply ---- */
+
+static int check_space(const struct domain *domain, uint32_t kind,
+                       const void *req)
+{
+    return alarms_active(domain->alarms, ALARM_NOSPACE) &&
+                   request_needs_space(kind, req)
+               ? ERR_NO_SPACE
+               : 0;
+}
+
+static int check_caller(const struct domain *domain, const struct auth_who *who,
+                        uint32_t kind, const void *req)
+{
+    return apply_needs_root(kind)
+               ? auth_may_manage(domain->auth, who)
+               : request_permit(domain->auth, domain->lessor, who, kind, req);
+}
+
+static int check_range_revisions(const struct mvcc *mvcc,
+                                 Etcdserverpb__RequestOp **ops, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        int64_t rev = ops[i]->request_case ==
+                              ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE
+                          ? ops[i]->request_range->revision
+                          : 0;
+
+        if (rev > mvcc_revision(mvcc))
+            return ERR_FUTURE_REV;
+        if (rev != 0 && rev < mvcc_compacted(mvcc))
+            return ERR_COMPACTED;
+    }
+    return 0;
+}
+
+/* The branch is not known yet, so both count. A branch with only one operation has no write
+ * beside its range. */
+static int check_txn_revisions(const struct mvcc *mvcc,
+                               const Etcdserverpb__TxnRequest *req)
+{
+    int err = req->n_success > 1
+                  ? check_range_revisions(mvcc, req->success, req->n_success)
+                  : 0;
+
+    return err == 0 && req->n_failure > 1
+               ? check_range_revisions(mvcc, req->failure, req->n_failure)
+               : err;
+}
+
+/* Returns an error of the request's content that older releases do not detect. */
+static int check_content(const struct domain *domain, uint32_t kind,
+                         const void *req)
+{
+    const struct request_auth *grant = req;
+    const Etcdserverpb__AlarmRequest *alarm = req;
+
+    switch (kind) {
+    case REQUEST_TXN:
+        return check_txn_revisions(domain->mvcc, req);
+    case REQUEST_ROLE_GRANT_PERMISSION:
+        return grant->has_permission ? auth_check_permission(grant->permission)
+                                     : ERR_PERMISSION_NOT_GIVEN;
+    case REQUEST_ALARM:
+        return alarm->action ==
+                           ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE &&
+                       (int)alarm->alarm != ALARM_NOSPACE &&
+                       (int)alarm->alarm != ALARM_CORRUPT
+                   ? ERR_INVALID
+                   : 0;
+    default:
+        return 0;
+    }
+}
+
+/* ---- the checks of older releases ---- */
+
+static bool has_alarm(const struct domain *domain)
+{
+    return alarms_active(domain->alarms, ALARM_NOSPACE) ||
+           alarms_active(domain->alarms, ALARM_CORRUPT);
+}
+
+static void drop_unchecked_parts(Etcdserverpb__RequestOp **ops, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (ops[i]->request_case ==
+            ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            ops[i]->request_put->lease = 0;
+            ops[i]->request_put->prev_kv = false;
+        } else if (ops[i]->request_case !=
+                   ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+            ops[i]->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET;
+        }
+    }
+}
+
+/* Changes a transaction. */
+static bool every_release_refuses(const struct domain *domain,
+                                  const struct auth_who *who, uint32_t kind,
+                                  void *req)
+{
+    if (kind == REQUEST_TXN) {
+        Etcdserverpb__TxnRequest *txn = req;
+
+        drop_unchecked_parts(txn->success, txn->n_success);
+        drop_unchecked_parts(txn->failure, txn->n_failure);
+    }
+    return check_space(domain, kind, req) < 0 ||
+           (!has_alarm(domain) && check_caller(domain, who, kind, req) < 0);
+}
+
+/* ---- each proposal ---- */
+
+static int refusal_of(const struct domain *domain, const struct auth_who *who,
+                      uint32_t kind, void *req)
+{
+    int invalid = check_content(domain, kind, req);
+    int err = check_space(domain, kind, req);
+
+    if (err == 0)
+        err = check_caller(domain, who, kind, req);
+    if (invalid < 0)
+        return err < 0 ? err : invalid;
+    return err < 0 && !every_release_refuses(domain, who, kind, req) ? err : 0;
+}
+
+/* Spares the other requests their decoding on the main loop. */
+static bool may_be_refused(const struct domain *domain, uint32_t kind)
+{
+    return (kind == REQUEST_TXN || kind == REQUEST_ROLE_GRANT_PERMISSION ||
+            kind == REQUEST_ALARM || has_alarm(domain)) &&
+           cluster_minor_version(domain->cluster) < MINOR_STRICT;
+}
+
+int members_check_for_older_etcd(const struct members *members,
+                                 const struct node_request *request)
+{
+    struct arena arena = {0};
+    struct auth_who who;
+    void *req;
+    int err;
+
+    if (!may_be_refused(members->domain, request->kind))
+        return 0;
+    members_read_proposer(request, &who);
+    req = request_unpack(request_type_of(request->kind), request->payload,
+                         &arena);
+    err = req != NULL ? refusal_of(members->domain, &who, request->kind, req)
+                      : ERR_MALFORMED;
+    arena_close(&arena);
+    return err;
+}
