@@ -1,6 +1,7 @@
 # A static pod that replaces kubeadm's /etc/kubernetes/manifests/etcd.yaml. It keeps the pod's
 # name, labels, certificates and data directory, by which kubeadm and the API server find etcd.
 # Replace the four values between @ signs; docs/kubernetes.md has the procedure.
+# On a node with an IPv6 address, the API server connects to ::1, so also replace 127.0.0.1.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -56,17 +57,17 @@ spec:
         capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
       # An hour, because the first startup imports etcd's database.
       startupProbe:
-        httpGet: {host: 127.0.0.1, path: /livez, port: 2381}
+        httpGet: {host: "127.0.0.1", path: /livez, port: 2381}
         periodSeconds: 5
         timeoutSeconds: 15
         failureThreshold: 720
       livenessProbe:
-        httpGet: {host: 127.0.0.1, path: /livez, port: 2381}
+        httpGet: {host: "127.0.0.1", path: /livez, port: 2381}
         periodSeconds: 10
         timeoutSeconds: 15
         failureThreshold: 8
       readinessProbe:
-        httpGet: {host: 127.0.0.1, path: /readyz, port: 2381}
+        httpGet: {host: "127.0.0.1", path: /readyz, port: 2381}
         periodSeconds: 1
         timeoutSeconds: 15
         failureThreshold: 3
