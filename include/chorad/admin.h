@@ -187,6 +187,10 @@ static inline bool admin_has_valid_record(
            credentials->certificate.number >= credentials->revocation;
 }
 
+/* The CAs stay unknown if the endpoint runs etcd, or chorad 0.4.0 or earlier. */
+int admin_read_trust(struct admin *admin, struct credentials_trust *out,
+                     struct errmsg *msg);
+
 /* Pure. */
 struct admin_credentials admin_find_credentials(const struct admin_names *roles,
                                                 struct bytes user);

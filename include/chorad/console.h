@@ -14,6 +14,7 @@
 
 struct console;
 struct rpc_server;
+struct tls;
 
 #define CONSOLE_URL_LISTS 5
 
@@ -24,6 +25,7 @@ struct console_config {
     const char *unavailable;
     struct rpc_server *rpc;             /* for in-process etcd API calls */
     const struct http_service *gateway; /* serves /v3/; may be NULL */
+    struct tls *tls;                    /* of the client ports; may be NULL */
     const char *name;                   /* of this member */
     const char *etcd_version;           /* of the API that is served */
     /* The host names that browsers may use for this member: those of `urls`, which

@@ -14,7 +14,8 @@
  *      takes part in that decision.
  *   2. A renewal keeps the subject, so it cannot revive a certificate.
  *   3. A revocation names no key and no user record, so it outlasts the user.
- *   4. The record of a certificate only informs about its expiry and its CA. It grants nothing. */
+ *   4. The record of a certificate only informs about its expiry and its CA. It grants nothing.
+ *   5. A restore can lose the record of a certificate, which still works. */
 #ifndef CHORAD_CREDENTIALS_H
 #define CHORAD_CREDENTIALS_H
 
@@ -68,5 +69,43 @@ bool certificate_is_newer(const struct certificate_record *a,
 
 /* Returns whether less than 30 days, and less than a third of its lifetime, are left. */
 bool certificate_is_due(const struct certificate_record *record, int64_t now_s);
+
+/* ---- what the members accept ---- */
+
+#define CREDENTIALS_CAS_MAX 64
+
+/* The facts about a cluster that decide whether a record still describes a certificate. */
+struct credentials_trust {
+    uint64_t restored_ms; /* of the last restore or recovery; 0: none */
+    size_t ca_count;      /* 0: the CAs of clients are unknown */
+    uint32_t ca_ids[CREDENTIALS_CAS_MAX];
+};
+
+/* Returns the time that a Raft term encodes (node/startup/first_term.c), or 0. */
+uint64_t credentials_restored_ms(uint64_t term);
+
+/* Returns whether the members are known to refuse the certificate's CA. */
+bool certificate_is_untrusted(const struct certificate_record *record,
+                              const struct credentials_trust *trust);
+
+/* Returns whether the recorded certificate is revoked, but a restore may have lost the record of
+ * its replacement. `revocation` is the number of the user's latest one. */
+bool certificate_may_be_replaced(const struct certificate_record *record,
+                                 uint64_t revocation,
+                                 const struct credentials_trust *trust);
+
+/* ---- lists of records: the name of one role on each line ---- */
+
+/* Appends a role to the struct buf `list`, unless its name is not printable. */
+void record_list_add(void *list, struct bytes role);
+/* Takes the next role from the start of `list`. Returns false at its end. */
+bool record_list_next(struct bytes *list, struct bytes *role);
+/* Returns the number of the user's latest revocation, or 0. */
+uint64_t record_list_find_revocation(struct bytes list, struct bytes user);
+/* Appends the roles of `known` that a cluster with the roles `present` should get: each user's
+ * latest revocation and certificate if they are later than the cluster's, and any other role
+ * that it lacks. `missing` must be empty. */
+void record_list_find_missing(struct bytes known, struct bytes present,
+                              struct buf *missing);
 
 #endif

@@ -8,6 +8,7 @@
  *   server.*, peer.*, admin.*  this host's certificates and keys
  *   peers                      the other members, in the form of --initial-cluster
  *   revocations                the cluster's revocations of clients, one role's name per line
+ *   records                    the same for its revoked peers and issued certificates
  *   pending                    exists until the member has finished its setup; on a joining
  *                              host it holds the claim
  *   init-unfinished            exists until `chorad cluster init` has succeeded
@@ -127,17 +128,20 @@ int managed_issue(const char *dir, const struct managed_host *host,
 int managed_renew(const char *dir, const struct managed_host *host,
                   const struct tls_list *hosts, struct errmsg *msg);
 
-/* ---- revocations: the copy outlasts the data, so that a restore can keep them ---- */
+/* ---- the copy of the cluster's records, which outlasts the data ---- */
 
-/* Appends a role's name to the struct buf `text`. */
-void managed_add_revocation(void *text, struct bytes role);
-/* Takes the next revocation from the start of `text`. Returns false at its end. */
-bool managed_next_revocation(struct bytes *text, struct revocation *out);
-/* A missing file is empty. */
-int managed_read_revocations(const char *dir, struct buf *text,
+/* Both files are lists as in credentials.h. Release 0.4.0 knows only the first. */
+#define MANAGED_REVOCATIONS "revocations"
+#define MANAGED_RECORDS "records"
+
+/* Appends one of those files to `list`. A missing file is empty. */
+int managed_read_records(const char *dir, const char *name, struct buf *list,
+                         struct errmsg *msg);
+/* The same for both files. */
+int managed_read_revocations(const char *dir, struct buf *list,
                              struct errmsg *msg);
-int managed_write_revocations(const char *dir, struct bytes text,
-                              struct errmsg *msg);
+int managed_write_records(const char *dir, const char *name, struct bytes list,
+                          struct errmsg *msg);
 
 /* ---- invitations ---- */
 

@@ -38,4 +38,11 @@ int managed_revoke_identities(struct admin *admin, const char *name,
 int managed_finish(struct admin *admin, const struct managed_host *host,
                    uint64_t learner_id, struct errmsg *msg);
 
+/* ---- records ---- */
+
+/* Stores the records of the list `known` that the cluster lacks. Appends the revocations among
+ * them to the list `added`, also before an error. Never revokes a current member. Idempotent. */
+int managed_return_records(struct admin *admin, struct bytes known,
+                           struct buf *added, struct errmsg *msg);
+
 #endif

@@ -16,6 +16,7 @@
 #include "chorad/mvcc.h"
 #include "chorad/raft.h"
 
+struct auth;
 struct replay;
 
 struct replay_config {
@@ -81,6 +82,9 @@ struct replay_status replay_status(const struct replay *replay);
 /* Returns the replayed state, for mvcc_reader_open. Close the readers before
  * the replay. */
 struct mvcc *replay_mvcc(const struct replay *replay);
+
+/* Returns the users and roles after the last applied entry, also if replay_run has failed. */
+struct auth *replay_auth(const struct replay *replay);
 
 /* Returns the members that the base lists. The replay owns them. */
 const struct cluster *replay_cluster(const struct replay *replay);

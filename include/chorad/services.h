@@ -16,6 +16,8 @@ extern const struct rpc_service *const services_all[];
 
 /* Creates the services' state, the `ctx` of struct rpc_config. Copies `config`. */
 struct services *services_open(const struct services_config *config);
+/* Names the TLS settings of the client ports, which may be NULL. Call it before they open. */
+void services_set_tls(struct services *services, struct tls *tls);
 /* Frees the state. Main loop only, after rpc_stop and before node_close. */
 void services_close(struct services *services);
 

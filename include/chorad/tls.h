@@ -154,6 +154,10 @@ struct tls_ca_ids {
 /* Returns the CAs in use. The signer is that of the own certificate. */
 struct tls_ca_ids tls_loaded_cas(struct tls *tls);
 
+/* Writes the IDs of all CAs in the CA file, and returns their number. That is 0 if there is no
+ * such file, or if it has more than `max`. */
+size_t tls_trusted_ca_ids(struct tls *tls, uint32_t *ids, size_t max);
+
 /* What a CA file trusts, or a CRL file revokes. Equal entries in any order give the same
  * digest, and no entries give 0. The digest detects mistakes, not attacks. */
 struct tls_trust {

@@ -72,7 +72,20 @@ json_object *backup_history_json(uint64_t history);
 /* Prints the object on one line and frees it. */
 void backup_json_print(json_object *object);
 
+struct restore_later;
 struct restore_request;
+
+/* Adds what the end of `history` knows about access, and the end of each history that descends
+ * from it. `history` may be NULL. No base before `first_index` is used; UINT64_MAX means that
+ * the history's end is the restored point. Uses a temporary folder in `dir`. Failures are
+ * only noted in `later`. */
+void location_read_later(struct backup_location *location,
+                         const struct backup_history *history,
+                         uint64_t first_index, const char *dir,
+                         struct restore_later *later);
+/* Notes the histories that end after all those that were read. */
+void location_note_unread(const struct backup_location *location,
+                          struct restore_later *later);
 
 /* Restores the target from the location request->from, which replaces options->url, and
  * prints the restored point. Chooses the new revision unless `options` has --bump-revision.

@@ -2,9 +2,24 @@
 #ifndef CHORAD_CMD_RESTORE_H
 #define CHORAD_CMD_RESTORE_H
 
+#include "chorad/base/env_file.h"
 #include "cmd/offline.h"
 
+#include <stdio.h>
+
+struct auth;
 struct cluster_list;
+
+/* What hosts and backups know about access after the restored point. Zeroed memory is empty. */
+struct restore_later {
+    struct buf records;   /* a list as in credentials.h */
+    struct buf histories; /* the uint64_t IDs of those that were looked at */
+    struct buf checked;   /* names the sources of `records`, for the operator */
+    struct buf unchecked; /* whole lines that name what could not be read */
+    /* The users of the latest state that had authentication, with their password hashes. */
+    struct env_list passwords;
+    uint64_t auth_revision; /* of that state, or 0 */
+};
 
 /* What changes in the restored state, besides the membership. */
 struct restore_edits {
@@ -19,6 +34,7 @@ struct restore_edits {
     uint64_t parent_index;
     uint64_t backup_url;
     const struct cluster_list *members; /* input: those of the new cluster */
+    struct restore_later *later; /* NULL: the source knows nothing later */
 };
 
 /* Lets a caller of snapshot_restore or backup_restore change the result. */
@@ -29,6 +45,8 @@ struct restore_hook {
     void *arg;
     uint64_t
         history; /* the default for --history if the backup has it; 0: none */
+    /* backup_restore adds to it. The hook must keep the records, and warn. */
+    struct restore_later *later;
 };
 
 /* What to restore, and for which member. All pointers are borrowed. */
@@ -69,8 +87,27 @@ struct restore_source {
 int restore_newest_revision(struct store *store, int64_t *out,
                             struct errmsg *msg);
 
-/* Prints the store's revocations, and that later ones are lost, if it has authentication. */
-void restore_warn_of_later_revocations(struct store *store);
+/* ---- access ---- */
+
+/* Adds the records and the users of a later state. */
+void restore_later_add(struct restore_later *later, struct auth *auth);
+void restore_later_close(struct restore_later *later);
+
+/* Prints the source's revocations, and which later withdrawals may be lost. Call it before any
+ * record is added. If `later` is NULL, a store without users and revocations prints nothing. */
+void restore_warn_of_access(struct store *store,
+                            const struct restore_later *later);
+/* Stores the revocations of the list `known` that `auth` lacks, locks their users' passwords, and
+ * appends them to the list `added`. The same arguments leave the same bytes in the store. */
+int restore_keep_records(struct auth *auth, struct bytes known,
+                         bool keeps_certificates, struct buf *added);
+/* Prints one role of `added`. */
+void restore_print_kept(FILE *out, struct bytes role);
+/* Does both for edits->later. The origin then depends on what was added. */
+int restore_keep_later(struct store *store, struct restore_edits *edits,
+                       struct errmsg *msg);
+
+/* ---- the member ---- */
 
 /* --data-dir, or its default. The caller frees it. */
 char *restore_data_dir(const struct restore_request *request);

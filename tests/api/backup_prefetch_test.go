@@ -73,7 +73,8 @@ func TestPrefetch(t *testing.T) {
 		} {
 			d := newDistantStore(t, a)
 			d.restoreHash(t, flag, fmt.Sprint(value))
-			if requests, _ := d.seen(); slices.Max(requests[last+1:]) > 0 {
+			// The one request is that of the replay which looks for later revocations.
+			if requests, _ := d.seen(); slices.Max(requests[last+1:]) != 1 {
 				t.Fatalf("%s: %v", flag, requests)
 			}
 		}

@@ -19,6 +19,11 @@ test(() => {
   equal("the revocation's own number", state(0, issued(2, 9), "revoked-client:a:1:2"), "valid");
   equal("the highest revocation", state(0, issued(9, 9), "revoked-client:a:1:10", "revoked-client:a:1:2"), "revoked");
   equal("numbers above 2^53", state(0, issued("9007199254740992", 9), "revoked-client:a:1:9007199254740993"), "revoked");
+  const seenBy = (member, ...records) => certificateState(app(records), 0, member);
+  equal("revoked before a restore", seenBy({ restored: 6 }, issued(0, 9), "revoked-client:a:1:5"), "unknown");
+  equal("revoked after a restore", seenBy({ restored: 6 }, issued(0, 9), "revoked-client:a:1:7"), "revoked");
+  equal("another CA", seenBy({ client_cas: [5] }, issued(0, 9)), "untrusted");
+  equal("a trusted CA", seenBy({ client_cas: [5, 77] }, issued(0, 9)), "valid");
   equal("the highest number, then the latest expiry",
     app([issued(10, 1), issued(10, 3), issued(10, 2), issued(9, 365)]).certificate.until, 3 * DAY * 1000);
 

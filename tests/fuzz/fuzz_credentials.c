@@ -1,7 +1,6 @@
-/* Parses a host's file of revocations, and each of its lines as any record of credentials. */
+/* Parses a list of records, and each of its lines as any record of credentials. */
 #include "chorad/base/check.h"
 #include "chorad/certificate_table.h"
-#include "chorad/managed.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -35,15 +34,32 @@ static void check_certificate(const struct certificate_record *record)
     free(role);
 }
 
+/* With the missing records, a cluster has every known revocation. */
+static void check_lists(struct bytes known, struct bytes present)
+{
+    struct buf missing = {0};
+    struct revocation revocation;
+    struct bytes role;
+
+    record_list_find_missing(known, present, &missing);
+    while (record_list_next(&known, &role))
+        if (revocation_parse_role(role, &revocation))
+            CHECK(record_list_find_revocation(present, revocation.user) >=
+                      revocation.number ||
+                  record_list_find_revocation(
+                      bytes_of(missing.data, missing.len), revocation.user) >=
+                      revocation.number);
+    buf_close(&missing);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct certificate_table table = {0};
-    struct bytes text = bytes_of(data, size);
     struct certificate_record record;
     struct revocation revocation;
 
-    while (managed_next_revocation(&text, &revocation))
-        check_revocation(revocation);
+    check_lists(bytes_of(data, size / 2),
+                bytes_of(data + size / 2, size - size / 2));
     for (size_t at = 0, len; at < size; at += len + 1) {
         const uint8_t *end = memchr(data + at, '\n', size - at);
 

@@ -4,6 +4,8 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
+#include "chorad/credentials.h"
+#include "chorad/tls.h"
 
 static void add_range(void *arg, struct bytes begin, struct bytes end)
 {
@@ -39,6 +41,21 @@ static void json_out_caller(struct job *job)
     json_out_ranges(job, "write", true);
 }
 
+/* The Access page needs these to judge the records of certificates. */
+static void json_out_trust(struct job *job, uint64_t term)
+{
+    struct tls *tls = job->console->config.tls;
+    struct json_object *list = json_out_list(job->response, "client_cas");
+    uint32_t ids[CREDENTIALS_CAS_MAX];
+    size_t count =
+        tls != NULL ? tls_trusted_ca_ids(tls, ids, CREDENTIALS_CAS_MAX) : 0;
+
+    for (size_t i = 0; i < count; i++)
+        json_object_array_add(list, json_object_new_int64(ids[i]));
+    json_out_int(job->response, "restored",
+                 (int64_t)credentials_restored_ms(term));
+}
+
 int session_run(struct job *job)
 {
     const struct console_config *config = &job->console->config;
@@ -61,5 +78,7 @@ int session_run(struct job *job)
                  (int64_t)config->max_request_bytes);
     json_out_int(response, "quota", (int64_t)status.quota_bytes);
     json_out_caller(job);
+    if (auth_may_manage(job->console->auth, &job->caller.who) == 0)
+        json_out_trust(job, status.raft_term);
     return 0;
 }

@@ -6,11 +6,13 @@
 #include <stdint.h>
 
 struct node;
+struct tls;
 struct tracer;
 
 struct services_config {
     struct node *node;     /* outlives the services */
     struct tracer *tracer; /* the same; NULL if tracing is off */
+    struct tls *tls;       /* from services_set_tls */
     uint64_t max_request_bytes;
     uint32_t max_txn_ops;
     /* Unary calls and reads, respectively, are logged if they take longer. */

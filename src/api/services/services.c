@@ -159,6 +159,11 @@ void services_tick(struct services *services)
     watches_tick(services);
 }
 
+void services_set_tls(struct services *services, struct tls *tls)
+{
+    services->config.tls = tls;
+}
+
 void services_set_serving(struct services *services, bool serving)
 {
     health_set_serving(services->admin, serving);

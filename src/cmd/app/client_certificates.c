@@ -18,6 +18,7 @@
 struct client_certificates {
     struct certificate_check check;
     struct auth *auth;
+    struct tls *tls;
     pthread_mutex_t lock;
     struct certificate_table in_use;
 };
@@ -135,7 +136,31 @@ static void list_cas_in_use(void *arg, struct metric_series_list *list)
     pthread_mutex_unlock(&certificates->lock);
 }
 
-struct client_certificates *client_certificates_open(struct auth *auth)
+static void list_untrusted(void *arg, struct metric_series_list *list)
+{
+    struct client_certificates *certificates = arg;
+    struct certificate_table issued = {0};
+    struct credentials_trust trust = {0};
+
+    trust.ca_count = tls_trusted_ca_ids(certificates->tls, trust.ca_ids,
+                                        CREDENTIALS_CAS_MAX);
+    auth_roles_with_prefix(certificates->auth, CERTIFICATE_ROLE_PREFIX,
+                           add_issued_role, &issued);
+    for (size_t i = 0; i < issued.n; i++) {
+        const struct certificate_record *record = &issued.entries[i].record;
+
+        if (certificate_is_untrusted(record, &trust) &&
+            record->number >= auth_revocation(certificates->auth, record->user))
+            metric_list_series(
+                list,
+                (struct metric_label){"user", (const char *)record->user.data},
+                1);
+    }
+    certificate_table_close(&issued);
+}
+
+struct client_certificates *client_certificates_open(struct auth *auth,
+                                                     struct tls *tls)
 {
     struct client_certificates *certificates =
         mem_zalloc(sizeof(*certificates));
@@ -145,6 +170,7 @@ struct client_certificates *client_certificates_open(struct auth *auth)
                                    .arg = certificates,
                                    .changes = auth_withdrawals(auth)};
     certificates->auth = auth;
+    certificates->tls = tls;
     pthread_mutex_init(&certificates->lock, NULL);
     metric_list(METRIC_GAUGE, "chorad_client_certificate_expiry_seconds",
                 "Seconds until a user's certificate expires: the latest "
@@ -158,6 +184,11 @@ struct client_certificates *client_certificates_open(struct auth *auth)
                 "ID of the CA of the certificate that a user is connected "
                 "with, or 0 for several CAs.",
                 list_cas_in_use, certificates);
+    if (tls != NULL)
+        metric_list(METRIC_GAUGE, "chorad_client_certificate_untrusted",
+                    "1 if this member does not trust the CA of the latest "
+                    "certificate that was issued to a user.",
+                    list_untrusted, certificates);
     return certificates;
 }
 

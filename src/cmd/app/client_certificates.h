@@ -7,8 +7,9 @@
 
 struct client_certificates;
 
-/* `auth` must outlive the result. */
-struct client_certificates *client_certificates_open(struct auth *auth);
+/* Both arguments must outlive the result. `tls` may be NULL. */
+struct client_certificates *client_certificates_open(struct auth *auth,
+                                                     struct tls *tls);
 /* Call it after shards_close. Accepts NULL. */
 void client_certificates_close(struct client_certificates *certificates);
 

@@ -58,6 +58,7 @@ static struct console *open_console(const struct client_server *server)
     config.node = server->node;
     config.unavailable = server->unavailable;
     config.rpc = server->rpc;
+    config.tls = server->tls;
     config.gateway = gateway_service(server->gateway);
     return console_open(&config);
 }
@@ -86,6 +87,8 @@ void client_server_open(struct client_server *server)
     const struct config *c = server->config;
     bool has_console = c->listen_console_urls.n > 0;
 
+    if (server->services != NULL)
+        services_set_tls(server->services, server->tls);
     server->shards = shards_open(&(struct shards_config){
         .name = "shard",
         .max_connections = connections_max(server->fd_limit),
@@ -106,7 +109,7 @@ void client_server_open(struct client_server *server)
         server->console = open_console(server);
     if (server->node != NULL)
         server->certificates =
-            client_certificates_open(node_auth(server->node));
+            client_certificates_open(node_auth(server->node), server->tls);
     server->ports = client_ports_new(&(struct client_ports_config){
         .config = c,
         .shards = server->shards,

@@ -25,12 +25,14 @@ struct listed_range {
 struct listed_application {
     const char *name;
     struct admin_credentials credentials;
+    const char *state; /* of its certificate */
     struct listed_range *ranges;
     size_t count;
 };
 
 struct listing {
     struct app_session *s;
+    struct credentials_trust trust;
     struct listed_application *items;
     size_t count;
     bool lacks_usage; /* no endpoint reports it */
@@ -69,6 +71,26 @@ static int read_listed_range(struct listing *listing,
     return err == ERR_UNSUPPORTED ? 0 : err;
 }
 
+/* Returns the value of the JSON field "certificate". */
+static const char *certificate_state(
+    const struct admin_credentials *credentials,
+    const struct credentials_trust *trust)
+{
+    const struct certificate_record *record = &credentials->certificate;
+
+    if (!credentials->has_certificate)
+        return "none";
+    if (certificate_may_be_replaced(record, credentials->revocation, trust))
+        return "unknown";
+    if (record->number < credentials->revocation)
+        return "revoked";
+    if ((int64_t)record->until_s < clock_wall_s())
+        return "expired";
+    if (certificate_is_untrusted(record, trust))
+        return "untrusted";
+    return certificate_is_due(record, clock_wall_s()) ? "due" : "valid";
+}
+
 static int read_listed_user(struct listing *listing, const char *user)
 {
     struct app_session *s = listing->s;
@@ -86,44 +108,35 @@ static int read_listed_user(struct listing *listing, const char *user)
         .credentials = admin_find_credentials(&s->roles, bytes_of_string(user)),
         .ranges =
             arena_alloc(&s->arena, (grants.count + 1) * sizeof(*item->ranges))};
+    item->state = certificate_state(&item->credentials, &listing->trust);
     for (; item->count < grants.count && err == 0; item->count++)
         err = read_listed_range(listing, grants.items[item->count],
                                 &item->ranges[item->count]);
     return err;
 }
 
-/* Returns "none", "revoked", "expired", "due" or "valid". */
-static const char *certificate_state(
-    const struct admin_credentials *credentials)
-{
-    const struct certificate_record *record = &credentials->certificate;
-
-    if (!credentials->has_certificate)
-        return "none";
-    if (record->number < credentials->revocation)
-        return "revoked";
-    if ((int64_t)record->until_s < clock_wall_s())
-        return "expired";
-    return certificate_is_due(record, clock_wall_s()) ? "due" : "valid";
-}
-
 /* ---- the table ---- */
 
 static const char *certificate_cell(struct app_session *s,
-                                    const struct admin_credentials *credentials)
+                                    const struct listed_application *item)
 {
-    const char *state = certificate_state(credentials);
+    const char *state = item->state;
     char until[UTC_TEXT_SIZE];
 
     if (strcmp(state, "none") == 0)
         return "not recorded";
     if (strcmp(state, "revoked") == 0)
         return state;
+    if (strcmp(state, "unknown") == 0)
+        return "unknown since a restore";
+    if (strcmp(state, "untrusted") == 0)
+        return "of another CA (renew)";
     return app_keep(
-        s, mem_printf(
-               "%s %.10s%s", strcmp(state, "expired") == 0 ? state : "until",
-               utc_format(until, (int64_t)credentials->certificate.until_s),
-               strcmp(state, "due") == 0 ? " (renew)" : ""));
+        s,
+        mem_printf(
+            "%s %.10s%s", strcmp(state, "expired") == 0 ? state : "until",
+            utc_format(until, (int64_t)item->credentials.certificate.until_s),
+            strcmp(state, "due") == 0 ? " (renew)" : ""));
 }
 
 static void print_range_cells(struct app_session *s,
@@ -158,7 +171,7 @@ static void print_application_table(const struct listing *listing)
 
         (void)printf("%-*s  %-24s  ", width,
                      app_keep(s, quote_shell_text(bytes_of_string(item->name))),
-                     certificate_cell(s, &item->credentials));
+                     certificate_cell(s, item));
         if (item->count == 0)
             (void)printf("%7s  %7s  none\n", "-", "-");
         for (size_t k = 0; k < item->count; k++) {
@@ -196,7 +209,7 @@ static void write_listed_application(struct json_writer *w,
 
     json_begin_object(w, NULL);
     json_write_string(w, "name", item->name);
-    json_write_string(w, "certificate", certificate_state(&item->credentials));
+    json_write_string(w, "certificate", item->state);
     if (item->credentials.has_certificate) {
         json_write_string(w, "expires",
                           utc_format(until, (int64_t)record->until_s));
@@ -226,12 +239,28 @@ static void print_application_json(const struct listing *listing)
     buf_close(&out);
 }
 
+static void explain_unknown(const struct listing *listing)
+{
+    for (size_t i = 0; i < listing->count; i++)
+        if (strcmp(listing->items[i].state, "unknown") == 0) {
+            (void)fputs(
+                "A certificate is unknown if a restore or a recovery may have "
+                "lost the record of a renewal, whose certificate still works. "
+                "To settle that, run \"chorad app renew\" or \"chorad app "
+                "revoke\" for the application.\n",
+                stderr);
+            return;
+        }
+}
+
 static int list_applications(struct app_session *s)
 {
     struct listing listing = {.s = s};
-    struct admin_names users;
+    struct admin_names users = {0};
     int err = admin_list_users(s->admin, &users, &s->msg);
 
+    if (err == 0)
+        err = admin_read_trust(s->admin, &listing.trust, &s->msg);
     listing.items =
         arena_alloc(&s->arena, (users.count + 1) * sizeof(*listing.items));
     for (size_t i = 0; i < users.count && err == 0; i++)
@@ -247,6 +276,7 @@ static int list_applications(struct app_session *s)
             "There are no applications. Add one with \"chorad app add\".");
     if (fflush(stdout) != 0)
         return err_set(&s->msg, ERR_IO, "cannot write to standard output");
+    explain_unknown(&listing);
     if (!s->has_auth)
         (void)fputs(
             "Authentication is disabled, so every client has full access.\n",

@@ -5,7 +5,8 @@
  * "-15m" may mean another entry each time. The command therefore prints the
  * flags that repeat its choice. It also stores a hash of that choice as the
  * member's origin (see identity.h), so that members restored to different
- * states refuse to exchange messages. */
+ * states refuse to exchange messages. That includes the revocations that the
+ * restore has taken from the end of the backup. */
 #include "cmd/backup.h"
 
 #include "cmd/restore.h"
@@ -25,7 +26,9 @@ struct backup_restore {
     struct backup_location location;
     struct backup_target target;
     uint64_t bump; /* given by --bump-revision, or chosen after the replay */
+    const struct backup_chain *planned;
     struct replay_status status;
+    struct restore_later later; /* unless there is a hook */
 };
 
 static bool mark_reaches(struct backup_mark mark, struct backup_target target)
@@ -92,7 +95,6 @@ static int choose_own_history(struct backup_restore *r, struct errmsg *msg)
 static int check_backup(void *arg, struct errmsg *msg)
 {
     struct backup_restore *r = arg;
-    const struct backup_chain *chain;
     bool is_open_choice =
         r->request->hook != NULL && r->options.history == NULL;
     int err =
@@ -103,8 +105,9 @@ static int check_backup(void *arg, struct errmsg *msg)
                              : location_choose_history(&r->location, msg);
     if (err == 0 && is_open_choice)
         choose_earlier_history(r);
-    return err < 0 ? err
-                   : backup_plan(r->location.history, r->target, &chain, msg);
+    return err < 0
+               ? err
+               : backup_plan(r->location.history, r->target, &r->planned, msg);
 }
 
 /* Hashes the history, the index and the revision increase into an origin (see
@@ -179,11 +182,9 @@ static int replay_or_take_base(struct backup_restore *r,
             ? backup_chain_at_revision(config->history, r->target.value)
             : NULL;
     int err = replay_to_target(config, r->target, replay, msg);
-    const struct backup_chain *planned = NULL;
 
     if ((err != ERR_CORRUPT && err != ERR_INVALID) || base == NULL ||
-        backup_plan(config->history, r->target, &planned, NULL) < 0 ||
-        planned == base)
+        r->planned == base)
         return err;
     progress_meter_end(&r->location.meter);
     (void)fprintf(stderr, "Warning: %s\n", msg->text);
@@ -197,6 +198,37 @@ static int replay_or_take_base(struct backup_restore *r,
                                       replay, msg);
 }
 
+static bool target_is_end(const struct backup_restore *r)
+{
+    const struct backup_mark head = r->location.history->head;
+
+    return r->planned->end.index == head.index &&
+           (r->target.kind == BACKUP_TO_LATEST ||
+            (r->target.kind == BACKUP_TO_TIME &&
+             r->target.value >= head.time_ms) ||
+            (r->target.kind == BACKUP_TO_INDEX &&
+             r->target.value >= head.index));
+}
+
+/* It precedes the replay of the target, so that the two stores do not take space together. */
+static struct restore_later *read_later_access(struct backup_restore *r,
+                                               const char *dir)
+{
+    const struct restore_hook *hook = r->request->hook;
+    struct restore_later *later = hook != NULL ? hook->later : &r->later;
+    struct backup_location *location = &r->location;
+
+    location_read_later(location, location->history,
+                        target_is_end(r) ? UINT64_MAX : r->planned->base.first,
+                        dir, later);
+    if (hook != NULL && hook->history != 0)
+        location_read_later(
+            location, backup_catalog_find(&location->catalog, hook->history), 0,
+            dir, later);
+    location_note_unread(location, later);
+    return later;
+}
+
 static int build_from_backup(void *arg, const char *dir,
                              struct restore_edits *edits, struct errmsg *msg)
 {
@@ -205,6 +237,7 @@ static int build_from_backup(void *arg, const char *dir,
     struct replay *replay;
     int err;
 
+    edits->later = read_later_access(r, dir);
     config.durable = true;
     config.check_hashes = !r->request->skip_hash_check;
     err = replay_or_take_base(r, &config, &replay, msg);
@@ -317,6 +350,7 @@ static int restore_and_print(struct backup_restore *r, struct errmsg *msg)
     if (err == 0)
         print_restore(r);
     location_close(&r->location);
+    restore_later_close(&r->later);
     return err;
 }
 

@@ -1,12 +1,12 @@
 /* Edits the users and roles of a restored store before its member starts:
  * revokes the hosts' old identities, adds this host's new one, and enables
- * authentication. Also keeps the revocations of clients that a host knows. */
+ * authentication. Also keeps the revocations that hosts and backups know. */
 #include "restore.h"
 
 #include "chorad/auth.h"
 #include "chorad/base/clock.h"
-#include "chorad/base/quote.h"
 #include "chorad/base/units.h"
+#include "cmd/restore.h"
 
 #include <stdlib.h>
 
@@ -60,58 +60,23 @@ static int ensure_stored_administrator(struct auth *auth, const char *name,
                            bytes_of_string("root"));
 }
 
-static void print_kept_revocation(struct bytes user)
+static void print_added(struct buf *added)
 {
-    char *name = quote_shell_text(user);
+    struct bytes rest = bytes_of(added->data, added->len);
+    struct bytes role;
 
-    (void)printf(
-        "The source lacks the revocation of %s. This host knows it, so it is "
-        "kept. If that "
-        "user has a password, run \"chorad app renew\" for a new one.\n",
-        name);
-    free(name);
-}
-
-/* The restored password may be the revoked one. */
-static int keep_stored_revocations(struct auth *auth, struct bytes known)
-{
-    char password[CREDENTIALS_PASSWORD_SIZE];
-    struct revocation revocation;
-    int err = 0;
-
-    while (err == 0 && managed_next_revocation(&known, &revocation)) {
-        char *role;
-
-        if (revocation.number <= auth_revocation(auth, revocation.user))
-            continue;
-        credentials_new_password(password);
-        err = auth_user_set_password(
-            auth, revocation.user,
-            (struct auth_password){.clear = bytes_of_string(password)});
-        role = revocation_role(revocation);
-        if (err == 0 || err == ERR_USER_NOT_FOUND)
-            err = ensure_stored_role(auth, role);
-        free(role);
-        print_kept_revocation(revocation.user);
-    }
-    return err;
+    while (record_list_next(&rest, &role))
+        restore_print_kept(stdout, role);
+    buf_close(added);
 }
 
 int restore_pass_revocations(struct admin *admin, struct bytes known,
                              struct errmsg *msg)
 {
-    struct admin_names roles = {0};
-    struct revocation revocation;
-    int err = known.len > 0 ? admin_list_roles(admin, &roles, msg) : 0;
+    struct buf added = {0};
+    int err = managed_return_records(admin, known, &added, msg);
 
-    while (err == 0 && managed_next_revocation(&known, &revocation)) {
-        if (revocation.number <=
-            admin_find_credentials(&roles, revocation.user).revocation)
-            continue;
-        err = admin_revoke(admin, &roles, revocation, msg);
-        if (err == 0)
-            print_kept_revocation(revocation.user);
-    }
+    print_added(&added);
     return err;
 }
 
@@ -122,6 +87,7 @@ int restore_secure_store(struct store *store, const char *identity,
     char password[MANAGED_HEX_SIZE];
     struct auth_tokens *tokens;
     struct auth *auth;
+    struct buf added = {0};
     int err = auth_tokens_open("", 0, &tokens, msg);
 
     if (err < 0)
@@ -138,7 +104,8 @@ int restore_secure_store(struct store *store, const char *identity,
     auth_outdate_lost_tokens(auth, clock_wall_ns() / NS_PER_MS);
     err = revoke_stored_hosts(auth);
     if (err == 0)
-        err = keep_stored_revocations(auth, known);
+        err = restore_keep_records(auth, known, true, &added);
+    print_added(&added);
     if (err == 0)
         err = ensure_stored_role(auth, "root");
     if (err == 0)

@@ -1,5 +1,5 @@
 /* Builds a host's new data with `snapshot restore` or `backup restore`, and chooses its
- * revision and the backup history that it replaces. */
+ * revision and the backup history that it replaces. Collects the revocations that it must keep. */
 #include "restore.h"
 
 #include "chorad/base/clock.h"
@@ -19,6 +19,14 @@
 
 #define RECENT_MS UINT64_C(300000)
 
+struct host_build {
+    struct host_restore *r;
+    struct backup_options backup; /* with the keys in `keys` */
+    struct backup_keys keys;
+    struct restore_later later;
+    bool is_unreachable; /* the host's backup location */
+};
+
 static bool is_backup_url(const char *source)
 {
     return strstr(source, "://") != NULL;
@@ -37,7 +45,8 @@ int restore_check_flags(const struct options *options, const char *source,
     if ((source == NULL || !is_backup_url(source)) &&
         (options->to_time != NULL || options->to_revision > 0 ||
          backup->to_index > 0 || backup->history != NULL ||
-         backup->identity_files.count > 0))
+         (backup->identity_files.count > 0 &&
+          (source == NULL || !location_is_given(backup)))))
         return err_set(msg, ERR_INVALID,
                        "--to-time, --to-revision, --to-index, --history and "
                        "--backup-identity-file need a continuous backup as the "
@@ -103,13 +112,42 @@ static uint64_t read_own_location(struct host_restore *r,
     return raised;
 }
 
+/* backup_restore reads the location that is the source. */
+static void read_own_revocations(struct host_build *b, const char *source,
+                                 const char *dir)
+{
+    const struct backup_history *own;
+    struct backup_location location;
+    struct errmsg msg = {""};
+    int err;
+
+    if (!location_is_given(&b->backup) || strcmp(b->backup.url, source) == 0)
+        return;
+    err = location_open(&location, &b->backup, true, &msg);
+    b->is_unreachable = err < 0 && err != ERR_NOTFOUND;
+    if (err == 0) {
+        own = backup_catalog_find(&location.catalog, b->r->old_history);
+        location_read_later(
+            &location,
+            own != NULL ? own : backup_catalog_find(&location.catalog, 0), 0,
+            dir, &b->later);
+        location_note_unread(&location, &b->later);
+    } else if (b->is_unreachable || b->r->replaces_cluster) {
+        buf_printf(&b->later.unchecked,
+                   "Warning: cannot check the backup for revocations: %s.\n",
+                   msg.text);
+    }
+    location_close(&location);
+}
+
 /* ---- the edits ---- */
 
-static int choose_revision_and_parent(struct host_restore *r,
+static int choose_revision_and_parent(const struct host_build *b,
                                       struct store *store,
                                       struct restore_edits *edits,
                                       struct errmsg *msg)
 {
+    struct host_restore *r = b->r;
     struct backup_history seen = {0};
     uint64_t raised = 0;
     int64_t newest;
@@ -121,7 +159,7 @@ static int choose_revision_and_parent(struct host_restore *r,
     r->revision = r->old_revision;
     if (r->old_history != 0)
         edits->parent = r->old_history;
-    if (location_is_given(&r->options.backup))
+    if (location_is_given(&r->options.backup) && !b->is_unreachable)
         raised = read_own_location(r, edits);
     /* The only member of a cluster uploads entries until it is stopped, which
      * happens later. INT64_MAX marks those entries as replaced too. */
@@ -177,8 +215,10 @@ static int check_restored_size(const struct host_restore *r,
 static int edit_restored(void *arg, struct store *store,
                          struct restore_edits *edits, struct errmsg *msg)
 {
-    struct host_restore *r = arg;
-    int err = choose_revision_and_parent(r, store, edits, msg);
+    struct host_build *b = arg;
+    struct host_restore *r = b->r;
+    const struct buf *known = &b->later.records;
+    int err = choose_revision_and_parent(b, store, edits, msg);
 
     /* The origin (see identity.h) is random, so that members refuse each other
      * even if they were restored to the same point. */
@@ -186,36 +226,61 @@ static int edit_restored(void *arg, struct store *store,
     edits->clear_alarms = true;
     if (err == 0)
         err = check_restored_size(r, store, edits->etcd_bytes, msg);
-    if (err == 0 && !r->replaces_cluster && edits->etcd_bytes == 0)
-        restore_warn_of_later_revocations(store);
-    return err < 0 ? err
-                   : restore_secure_store(
-                         store, r->new->host.identity,
-                         bytes_of(r->revocations.data, r->revocations.len),
-                         &r->had_authentication, msg);
+    if (err < 0)
+        return err;
+    restore_warn_of_access(store, &b->later);
+    return restore_secure_store(store, r->new->host.identity,
+                                bytes_of(known->data, known->len),
+                                &r->had_authentication, msg);
 }
 
 /* ---- the build ---- */
 
-static int run_restore_request(const struct restore_request *request,
-                               const struct options *options,
+/* The keys are read once for both locations, because they can come from a pipe. */
+static int open_host_build(struct host_build *b, struct errmsg *msg)
+{
+    const struct host_restore *r = b->r;
+    int err =
+        backup_keys_open(&b->keys, &r->options.backup.identity_files, msg);
+
+    b->backup = r->options.backup;
+    for (size_t i = 0; i < b->keys.count; i++)
+        b->backup.identity_files.items[i] = b->keys.paths[i];
+    buf_append(&b->later.records, r->revocations.data, r->revocations.len);
+    if (r->replaces_cluster)
+        buf_printf(&b->later.checked,
+                   "this host, which lacks those that were made while it was "
+                   "down");
+    return err;
+}
+
+static int run_restore_request(struct host_build *b,
+                               const struct restore_request *request,
                                struct errmsg *msg)
 {
     struct backup_target target;
-    int err;
+    int err = location_read_target(&b->r->options, &target, msg);
 
-    if (!is_backup_url(request->from))
-        return snapshot_restore(request, msg);
-    err = location_read_target(options, &target, msg);
-    return err < 0 ? err
-                   : backup_restore(request, &options->backup, target, msg);
+    if (err == 0)
+        err = open_host_build(b, msg);
+    if (err == 0) {
+        read_own_revocations(b, request->from, request->data_dir);
+        err = is_backup_url(request->from)
+                  ? backup_restore(request, &b->backup, target, msg)
+                  : snapshot_restore(request, msg);
+    }
+    backup_keys_close(&b->keys);
+    restore_later_close(&b->later);
+    return err;
 }
 
 int restore_build(struct host_restore *r, const char *source,
                   struct errmsg *msg)
 {
     const struct managed_host *host = &r->new->host;
-    const struct restore_hook hook = {edit_restored, r, r->old_history};
+    struct host_build build = {.r = r};
+    const struct restore_hook hook = {edit_restored, &build, r->old_history,
+                                      &build.later};
     struct data_path data;
     struct data_path wal;
     char *url = managed_url(host->address, host->port + MANAGED_PEER_PORT);
@@ -245,7 +310,7 @@ int restore_build(struct host_restore *r, const char *source,
     request.data_dir = data.text;
     request.wal_dir = r->wal_dir != NULL ? wal.text : NULL;
     if (err == 0)
-        err = run_restore_request(&request, &r->options, msg);
+        err = run_restore_request(&build, &request, msg);
     if (err < 0)
         restore_discard_new(r);
     free(members);

@@ -18,16 +18,24 @@ static bool is_locked_out(enum rotation_step step, uint64_t id, uint32_t new_id)
     return step == ROTATION_CANCEL ? id == new_id : id != new_id;
 }
 
+#define UNKNOWN_REASON                                                         \
+    "may have a certificate whose record a restore has lost; run \"chorad "    \
+    "app "                                                                     \
+    "renew\" for it, or \"chorad app revoke\" if it needs no access"
+
 static int find_recorded_clients(struct admin *admin, enum rotation_step step,
                                  uint32_t ca_id, const char *reason,
                                  struct env_list *out, struct errmsg *msg)
 {
+    struct credentials_trust trust;
     struct admin_names roles = {0};
     struct admin_names users = {0};
     int err = admin_list_roles(admin, &roles, msg);
 
     if (err == 0)
         err = admin_list_users(admin, &users, msg);
+    if (err == 0)
+        err = admin_read_trust(admin, &trust, msg);
     for (size_t i = 0; i < users.count && err == 0; i++) {
         const struct admin_credentials known =
             admin_find_credentials(&roles, bytes_of_string(users.items[i]));
@@ -36,6 +44,10 @@ static int find_recorded_clients(struct admin *admin, enum rotation_step step,
             (int64_t)known.certificate.until_s > clock_wall_s() &&
             is_locked_out(step, known.certificate.ca_id, ca_id))
             env_list_set(out, users.items[i], reason);
+        else if (known.has_certificate &&
+                 certificate_may_be_replaced(&known.certificate,
+                                             known.revocation, &trust))
+            env_list_set(out, users.items[i], UNKNOWN_REASON);
     }
     return err < 0 ? err_wrap(msg, err, "cannot read the applications") : 0;
 }

@@ -93,55 +93,6 @@ static int record_peers(const struct host_tasks *tasks, struct errmsg *msg)
     return err;
 }
 
-static uint64_t find_revocation_in(struct bytes text, struct bytes user)
-{
-    struct revocation revocation;
-    uint64_t number = 0;
-
-    while (managed_next_revocation(&text, &revocation))
-        if (bytes_cmp(revocation.user, user) == 0 && revocation.number > number)
-            number = revocation.number;
-    return number;
-}
-
-static void warn_of_lost_revocations(struct bytes recorded,
-                                     struct bytes current)
-{
-    struct revocation old;
-
-    while (managed_next_revocation(&recorded, &old))
-        if (find_revocation_in(current, old.user) < old.number)
-            log_warn(
-                "the cluster has lost a revocation, by a restore, a recovery "
-                "or a deleted role",
-                LOG_BYTES("user-name", old.user.data, old.user.len),
-                LOG_STR(
-                    "remedy",
-                    "unless that was intended, run `chorad app revoke` again"));
-}
-
-static void record_revocations(struct host_tasks *tasks)
-{
-    const struct buf *view = &tasks->view.revocations;
-    struct bytes current = bytes_of(view->data, view->len);
-    struct errmsg msg = {""};
-    struct buf recorded = {0};
-    int err = managed_read_revocations(tasks->dir, &recorded, &msg);
-
-    CHECK(tasks->view.peers.len > 0); /* invariant 4 */
-    if (err < 0 ||
-        bytes_cmp(bytes_of(recorded.data, recorded.len), current) != 0) {
-        err = managed_write_revocations(tasks->dir, current, &msg);
-        if (err == 0)
-            warn_of_lost_revocations(bytes_of(recorded.data, recorded.len),
-                                     current);
-    }
-    if (err < 0)
-        warn_rarely(&tasks->revocations_warning_ns,
-                    "failed to record the revocations; will retry", &msg);
-    buf_close(&recorded);
-}
-
 static int report_not_dialed(const struct managed_host *host,
                              struct errmsg *msg)
 {
@@ -165,16 +116,23 @@ static void warn_if_unreachable(struct host_tasks *tasks)
     warn_rarely(&tasks->setup_warning_ns, SETUP_UNFINISHED, &msg);
 }
 
-static int finish_setup(struct host_tasks *tasks, struct errmsg *msg)
+int host_open_admin(struct host_tasks *tasks, struct admin **out,
+                    struct errmsg *msg)
 {
     const struct managed_admin_config config = {
         .dir = tasks->dir,
         .endpoints = (const char *)tasks->view.endpoints.data,
         .timeout_ns = CALL_TIMEOUT_NS,
         .canceled = &tasks->stopping};
+
+    return managed_admin_open(&config, out, msg);
+}
+
+static int finish_setup(struct host_tasks *tasks, struct errmsg *msg)
+{
     char *pending = mem_printf("%s/" MANAGED_PENDING, tasks->dir);
     struct admin *admin;
-    int err = managed_admin_open(&config, &admin, msg);
+    int err = host_open_admin(tasks, &admin, msg);
 
     CHECK(tasks->view.peers.len > 0); /* invariant 4 */
     /* A learner can catch up over connections that it opened itself, even if no
@@ -202,8 +160,9 @@ void host_check_dir(struct host_job *job)
 
     host_renew_certificates(tasks);
     inspect_host_files(tasks);
-    if (tasks->view.peers.len > 0)
-        record_revocations(tasks);
+    if (tasks->view.peers.len > 0 && host_copy_records(tasks, &msg) < 0)
+        warn_rarely(&tasks->revocations_warning_ns,
+                    "failed to record the revocations; will retry", &msg);
     if (tasks->view.peers.len == 0) {
         warn_if_unreachable(tasks);
     } else if (record_peers(tasks, &msg) < 0) {

@@ -29,6 +29,8 @@ struct membership_view {
     struct buf peers;
     struct buf endpoints;   /* the client URLs of the voters */
     struct buf revocations; /* the text of that file */
+    struct buf records;     /* likewise */
+    uint64_t restored_term; /* 0: the cluster has never been restored */
     uint64_t learner_id;    /* 0: this member votes */
     bool was_dialed;
 };
@@ -67,11 +69,24 @@ bool host_job_start(struct host_tasks *tasks, struct host_job *job,
 /* Waits for the job's thread, if it has one. */
 void host_job_wait(struct host_job *job);
 
-/* ---- dir_check.c: both functions block, and log their failures ---- */
+/* ---- dir_check.c: all functions block ---- */
 
+struct admin;
+
+/* Logs a failure. */
 void host_renew_certificates(struct host_tasks *tasks);
-/* Runs the check. */
+/* Runs the check, and logs its failures. */
 void host_check_dir(struct host_job *job);
+/* Connects the check to the voters. Call admin_close even after an error. */
+int host_open_admin(struct host_tasks *tasks, struct admin **out,
+                    struct errmsg *msg);
+
+/* ---- records.c ---- */
+
+/* Fills in the view's revocations, records and term. */
+void host_view_records(struct node *node, struct membership_view *view);
+/* Writes them to the cluster directory. Blocks. */
+int host_copy_records(struct host_tasks *tasks, struct errmsg *msg);
 
 /* ---- join_settings.c ---- */
 

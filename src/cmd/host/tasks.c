@@ -48,8 +48,7 @@ static void view_membership(struct node *node, struct membership_view *view)
     }
     buf_append(&view->peers, "", 1);
     buf_append(&view->endpoints, "", 1);
-    auth_roles_with_prefix(node_auth(node), REVOCATION_ROLE_PREFIX,
-                           managed_add_revocation, &view->revocations);
+    host_view_records(node, view);
     view->learner_id = node_is_voter(node) ? 0 : self;
 }
 
@@ -59,6 +58,7 @@ static void close_view(struct host_tasks *tasks)
     buf_close(&tasks->view.peers);
     buf_close(&tasks->view.endpoints);
     buf_close(&tasks->view.revocations);
+    buf_close(&tasks->view.records);
 }
 
 static bool texts_differ(const struct buf *a, const struct buf *b)
@@ -78,7 +78,8 @@ static void on_host_tick(uv_timer_t *timer)
     if (node_status(tasks->node).is_ready)
         view_membership(tasks->node, &view);
     if (texts_differ(&tasks->view.peers, &view.peers) ||
-        texts_differ(&tasks->view.revocations, &view.revocations))
+        texts_differ(&tasks->view.revocations, &view.revocations) ||
+        texts_differ(&tasks->view.records, &view.records))
         tasks->check_due_ns = 0;
     close_view(tasks);
     tasks->view = view;

@@ -213,6 +213,14 @@ static int save_voters(const struct restore *r, struct store *store)
     return 0;
 }
 
+static int edit_access(struct restore *r, struct store *store)
+{
+    restore_warn_of_access(store, r->edits.later);
+    return r->edits.later != NULL && r->edits.later->records.len > 0
+               ? restore_keep_later(store, &r->edits, r->msg)
+               : 0;
+}
+
 static int edit_store(struct restore *r, struct store *store)
 {
     const struct restore_hook *hook = r->request->hook;
@@ -220,17 +228,15 @@ static int edit_store(struct restore *r, struct store *store)
 
     if (err == 0)
         err = put_new_members(r, store);
-    if (err == 0 && hook != NULL)
-        err = hook->edit(hook->arg, store, &r->edits, r->msg);
+    if (err == 0)
+        err = hook != NULL ? hook->edit(hook->arg, store, &r->edits, r->msg)
+                           : edit_access(r, store);
     if (err == 0 && r->edits.clear_alarms)
         err = clear_alarms(r, store);
     if (err == 0 && r->edits.bump_by > 0)
         err = bump_revision(r, store);
     if (err < 0)
         return err;
-    /* A hook reports on them itself, and etcd has none. */
-    if (hook == NULL && r->edits.etcd_bytes == 0)
-        restore_warn_of_later_revocations(store);
     if (r->edits.bump_to > 0)
         mvcc_bump_store(store, (int64_t)r->edits.bump_to);
     /* Marks the entries that add the members as applied. */

@@ -98,6 +98,19 @@ struct tls_ca_ids tls_loaded_cas(struct tls *tls)
     return cas;
 }
 
+size_t tls_trusted_ca_ids(struct tls *tls, uint32_t *ids, size_t max)
+{
+    struct context *context = tls_context(tls);
+    size_t count = (size_t)sk_X509_num(context->authorities);
+
+    if (context->system_cas != NULL || count > max)
+        count = 0;
+    for (size_t i = 0; i < count; i++)
+        ids[i] = bundle_ca_id(sk_X509_value(context->authorities, (int)i));
+    context_unref(context);
+    return count;
+}
+
 struct tls_trust tls_trust_of(struct tls *tls, enum tls_file file)
 {
     struct context *context = tls_context(tls);

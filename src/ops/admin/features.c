@@ -31,6 +31,25 @@ bool admin_uses_simple_tokens(struct admin *admin)
     return call_features(admin, &response) == 0 && !response->uses_jwts;
 }
 
+int admin_read_trust(struct admin *admin, struct credentials_trust *out,
+                     struct errmsg *msg)
+{
+    const Etcdserverpb__MemberListResponse *list;
+    const Chorad__FeaturesResponse *response;
+    int err = admin_members(admin, &list, msg);
+
+    *out = (struct credentials_trust){0};
+    if (err < 0)
+        return err;
+    if (list->header != NULL)
+        out->restored_ms = credentials_restored_ms(list->header->raft_term);
+    if (call_features(admin, &response) == 0 &&
+        response->n_client_ca_ids <= CREDENTIALS_CAS_MAX)
+        for (; out->ca_count < response->n_client_ca_ids; out->ca_count++)
+            out->ca_ids[out->ca_count] = response->client_ca_ids[out->ca_count];
+    return 0;
+}
+
 /* An advertised URL must not get the password in plain text, unless the endpoints did. */
 static bool would_expose_password(const struct client_config *config,
                                   const char *url)

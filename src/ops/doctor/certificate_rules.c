@@ -242,24 +242,64 @@ static size_t merge_due(struct due_certificate *all, size_t count,
 }
 
 /* Each member knows the issued certificates, but only those in use that connect to it. */
-void rule_application_certificates(struct diagnosis *d)
+static size_t collect_due(struct diagnosis *d, const char *line,
+                          struct due_certificate all[DUE_CERTIFICATES_MAX])
 {
-    struct due_certificate all[DUE_CERTIFICATES_MAX];
     member_set rest = set_where(d, member_responds);
     const struct doctor_member *member;
-    bool is_known = false;
     size_t count = 0;
 
     while ((member = set_take(d, &rest)) != NULL) {
         struct due_certificate own[DUE_CERTIFICATES_MAX];
 
         count = merge_due(all, count, own,
-                          diagnosis_due_certificates(d, member, own));
-        /* The two metrics came with the same release. */
-        is_known |= !isnan(member->facts[DOCTOR_HISTORY_BYTES]);
+                          diagnosis_due_certificates(d, member, line, own));
     }
-    if (!is_known)
+    return count;
+}
+
+static void report_untrusted_certificates(struct diagnosis *d)
+{
+    struct due_certificate all[DUE_CERTIFICATES_MAX];
+    size_t count = collect_due(d, UNTRUSTED_LINE, all);
+
+    for (size_t i = 0; i < count; i++) {
+        const char *user = remedy_word(d, all[i].user);
+
+        diagnosis_report(
+            d, (struct finding){
+                   DOCTOR_WARNING,
+                   diagnosis_format(d,
+                                    "The latest recorded certificate of the "
+                                    "user %s is of a CA that a member does not "
+                                    "trust, as after a rebuild.",
+                                    user),
+                   diagnosis_format(d,
+                                    "Issue a new one with \"chorad app renew "
+                                    "%s\", and give the application its whole "
+                                    "new folder. \"chorad app list\" shows all "
+                                    "such users.",
+                                    user),
+                   NULL});
+    }
+}
+
+/* That metric came with the same release as those of the certificates. */
+static bool reports_certificates(const struct diagnosis *d,
+                                 const struct doctor_member *member)
+{
+    return member_responds(d, member) &&
+           !isnan(member->facts[DOCTOR_HISTORY_BYTES]);
+}
+
+void rule_application_certificates(struct diagnosis *d)
+{
+    struct due_certificate all[DUE_CERTIFICATES_MAX];
+    size_t count = collect_due(d, DUE_LINE, all);
+
+    if (set_where(d, reports_certificates) == 0)
         diagnosis_skip(d, "no member reports its clients' certificates");
+    report_untrusted_certificates(d);
     for (size_t i = 0; i < count; i++) {
         const char *user = remedy_word(d, all[i].user);
 

@@ -35,35 +35,33 @@ static void append_detail(struct doctor_details *details, const char *prefix,
         memmove(c, c + 1, strlen(c));
 }
 
-#define DUE_LINE "\ndue-"
-
 /* Their number is limited, so that the settings always fit. */
 static void append_due_certificate(struct doctor_details *details,
+                                   const char *line,
                                    const struct metric_reading *reading)
 {
     size_t count = 0;
     char left[32];
 
-    for (const char *at = details->text; (at = strstr(at, DUE_LINE)) != NULL;
-         at++)
+    for (const char *at = details->text; (at = strstr(at, line)) != NULL; at++)
         count++;
     (void)snprintf(left, sizeof(left), "%.0f", reading->value);
     if (count < DUE_CERTIFICATES_MAX)
-        append_detail(details, &DUE_LINE[1], bytes_of_string(left),
+        append_detail(details, &line[1], bytes_of_string(left),
                       label_value(reading->labels, "user=\""));
 }
 
 size_t diagnosis_due_certificates(
-    struct diagnosis *d, const struct doctor_member *member,
+    struct diagnosis *d, const struct doctor_member *member, const char *line,
     struct due_certificate out[DUE_CERTIFICATES_MAX])
 {
     size_t count = 0;
 
     for (const char *at = member->details.text;
-         count < DUE_CERTIFICATES_MAX && (at = strstr(at, DUE_LINE)) != NULL;
+         count < DUE_CERTIFICATES_MAX && (at = strstr(at, line)) != NULL;
          at++) {
         char *end;
-        double left_s = strtod(at + strlen(DUE_LINE), &end);
+        double left_s = strtod(at + strlen(line), &end);
 
         if (*end == '=' && isfinite(left_s))
             out[count++] = (struct due_certificate){
@@ -82,7 +80,9 @@ void doctor_add_detail(void *details, const struct metric_reading *reading)
     const char *labels = reading->labels;
 
     if (strcmp(reading->name, DUE_CERTIFICATE_METRIC) == 0)
-        append_due_certificate(details, reading);
+        append_due_certificate(details, DUE_LINE, reading);
+    if (strcmp(reading->name, UNTRUSTED_CERTIFICATE_METRIC) == 0)
+        append_due_certificate(details, UNTRUSTED_LINE, reading);
     if (reading->value <= 0)
         return;
     if (strcmp(reading->name, SETTING_METRIC) == 0)

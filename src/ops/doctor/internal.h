@@ -73,25 +73,29 @@ void doctor_add_exposure(struct doctor_member *member, const char *url,
 #define ID_METRIC "etcd_server_id"
 #define HOST_METRIC "chorad_managed_host_info"
 #define DUE_CERTIFICATE_METRIC "chorad_client_certificate_renew_within_seconds"
+#define UNTRUSTED_CERTIFICATE_METRIC "chorad_client_certificate_untrusted"
 #define PROBLEM_METRIC "chorad_problem_info"
 #define DETAIL_METRICS                                                         \
     SETTING_METRIC, ID_METRIC, ACTIVE_PEER_METRIC, HOST_METRIC,                \
-        DUE_CERTIFICATE_METRIC, PROBLEM_METRIC
+        DUE_CERTIFICATE_METRIC, UNTRUSTED_CERTIFICATE_METRIC, PROBLEM_METRIC
 
 /* Returns the member's description of that kind of problem, or NULL. */
 const char *diagnosis_problem(struct diagnosis *d,
                               const struct doctor_member *member,
                               const char *kind);
 
-/* A user whose certificate is due for renewal. A member's details have a few of them. */
+/* A user whose certificate is due for renewal, or is of an untrusted CA. A member's details have a
+ * few of each. */
 #define DUE_CERTIFICATES_MAX 8
 struct due_certificate {
     const char *user;
     double left_s;
 };
-/* Returns their number. */
+#define DUE_LINE "\ndue-"
+#define UNTRUSTED_LINE "\nuntrusted-"
+/* `line` is one of those two. Returns their number. */
 size_t diagnosis_due_certificates(
-    struct diagnosis *d, const struct doctor_member *member,
+    struct diagnosis *d, const struct doctor_member *member, const char *line,
     struct due_certificate out[DUE_CERTIFICATES_MAX]);
 
 /* Returns the value of a flag, or NULL if the member did not report it. */

@@ -9,6 +9,10 @@
 #include <string.h>
 
 #define RENEWAL_DUE_S (30.0 * 24 * 3600)
+#define MS_PER_TERM 10
+/* Elections alone reach no such term, and no clock is that far ahead. */
+#define RESTORED_TERM_MIN UINT64_C(1000000000)
+#define RESTORED_TERM_MAX (UINT64_MAX / MS_PER_TERM)
 #define KIND_USER "user"
 #define KIND_GATEWAY "gateway"
 
@@ -132,4 +136,28 @@ bool certificate_is_due(const struct certificate_record *record, int64_t now_s)
     double lifetime_s = (double)record->until_s - (double)record->from_s;
 
     return left_s < RENEWAL_DUE_S && left_s < lifetime_s / 3;
+}
+
+uint64_t credentials_restored_ms(uint64_t term)
+{
+    return term >= RESTORED_TERM_MIN && term <= RESTORED_TERM_MAX
+               ? term * MS_PER_TERM
+               : 0;
+}
+
+bool certificate_is_untrusted(const struct certificate_record *record,
+                              const struct credentials_trust *trust)
+{
+    for (size_t i = 0; i < trust->ca_count; i++)
+        if (trust->ca_ids[i] == record->ca_id)
+            return false;
+    return trust->ca_count > 0 && record->ca_id != 0;
+}
+
+/* A revocation's number is its time. */
+bool certificate_may_be_replaced(const struct certificate_record *record,
+                                 uint64_t revocation,
+                                 const struct credentials_trust *trust)
+{
+    return record->number < revocation && revocation < trust->restored_ms;
 }

@@ -113,10 +113,61 @@ static void an_old_ca_counts_while_it_is_used(void **state)
     }
 }
 
+static void only_later_records_are_missing(void **state)
+{
+    static const struct {
+        const char *known, *present, *missing;
+    } cases[] = {
+        {"revoked-client:a:5\r\n revoked-client:a:7\nrevoked-client:a:7",
+         "revoked-client:a:6\n", "revoked-client:a:7\n"},
+        {"revoked-client:a:5\n", "revoked-client:a:6\n", ""},
+        {"revoked-peer:x\nrevoked-peer:y\n\nrevoked-peer:x\n",
+         "revoked-peer:y\n", "revoked-peer:x\n"},
+        /* The renewal has a shorter lifetime. */
+        {"client-cert:a:0:1:90:user\nclient-cert:a:0:3:10:user:7\n",
+         "client-cert:a:0:2:90:user\n", "client-cert:a:0:3:10:user:7\n"},
+        {"client-cert:a:0:9:90:user\n", "client-cert:a:5:2:90:user\n", ""},
+        {"client-cert:a:5:9:90:gateway\n", "client-cert:a:5:2:90:gateway\n",
+         "client-cert:a:5:9:90:gateway\n"},
+        {"client-cert:a:5:9:90:gateway\n", "client-cert:a:0:2:90:gateway\n",
+         ""},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct buf missing = {0};
+
+        record_list_find_missing(bytes_of_string(cases[i].known),
+                                 bytes_of_string(cases[i].present), &missing);
+        buf_append(&missing, "", 1);
+        assert_string_equal((const char *)missing.data, cases[i].missing);
+        buf_close(&missing);
+    }
+}
+
+static void unknown_cas_and_ordinary_terms_prove_nothing(void **state)
+{
+    const struct certificate_record record = {.ca_id = 7};
+    struct credentials_trust trust = {credentials_restored_ms(5000)};
+
+    (void)state;
+    assert_false(certificate_is_untrusted(&record, &trust));
+    assert_false(certificate_may_be_replaced(&record, 1, &trust));
+    trust = (struct credentials_trust){
+        credentials_restored_ms(179907902584), 2, {8, 9}};
+    assert_true(certificate_is_untrusted(&record, &trust));
+    assert_false(
+        certificate_is_untrusted(&(struct certificate_record){0}, &trust));
+    assert_true(certificate_may_be_replaced(&record, 1799079025000, &trust));
+    assert_false(certificate_may_be_replaced(&record, 1799079026000, &trust));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(other_roles_are_no_records),
+        cmocka_unit_test(only_later_records_are_missing),
+        cmocka_unit_test(unknown_cas_and_ordinary_terms_prove_nothing),
         cmocka_unit_test(an_old_ca_counts_while_it_is_used),
         cmocka_unit_test(a_record_names_its_ca_if_that_is_known),
         cmocka_unit_test(a_revocation_is_higher_even_if_the_clock_is_behind),

@@ -424,6 +424,8 @@ export const texts = {
     none: "None recorded",
     noneSinceRevocation: "None recorded; earlier ones are revoked",
     revoked: "Revoked",
+    unknown: "Unknown since a restore",
+    untrusted: "Of another CA",
     gateway: "gateway",
     expires: (/** @type {string} */ date) => `Expires ${date}`,
     expiresSoon: (/** @type {string} */ date, /** @type {string} */ left) => `Expires ${date}, in ${left}`,

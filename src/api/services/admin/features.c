@@ -2,13 +2,16 @@
 #include "internal.h"
 
 #include "chorad/codec.h"
+#include "chorad/credentials.h"
 #include "chorad/member_status.h"
+#include "chorad/tls.h"
 #include "chorad_members.pb-c.h"
 
 struct features_call {
     struct node_status_poll poll;
     struct loop_job *job;
     Chorad__FeaturesResponse out;
+    uint32_t ca_ids[CREDENTIALS_CAS_MAX];
 };
 
 static void copy_features(struct arena *arena, Chorad__MemberFeatures *member,
@@ -56,6 +59,7 @@ static void poll_features(struct loop_job *job)
     struct features_call *call = job->state;
     struct arena *arena = &job->call->arena;
     struct node *node = services_of(job->call)->node;
+    struct tls *tls = services_of(job->call)->config.tls;
     struct buf own = {0};
     size_t n;
     const struct cluster_member *members =
@@ -64,6 +68,10 @@ static void poll_features(struct loop_job *job)
     call->out.cluster_id = node_status(node).cluster_id;
     call->out.applied_index = node_status(node).applied_index;
     call->out.uses_jwts = auth_signs(services_of(job->call)->auth);
+    call->out.client_ca_ids = call->ca_ids;
+    if (tls != NULL)
+        call->out.n_client_ca_ids =
+            tls_trusted_ca_ids(tls, call->ca_ids, CREDENTIALS_CAS_MAX);
     call->out.members = arena_alloc(arena, n * sizeof(call->out.members[0]));
     for (size_t i = 0; i < n; i++) {
         Chorad__MemberFeatures *member = arena_alloc(arena, sizeof(*member));

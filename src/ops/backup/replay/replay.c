@@ -241,6 +241,11 @@ struct mvcc *replay_mvcc(const struct replay *replay)
     return replay->domain.mvcc;
 }
 
+struct auth *replay_auth(const struct replay *replay)
+{
+    return replay->domain.auth;
+}
+
 const struct cluster *replay_cluster(const struct replay *replay)
 {
     return replay->domain.cluster;

@@ -7,8 +7,9 @@ import { again } from "./shortcuts.js";
  * @typedef {{server: string, version: string, chorad: string, cluster: string, member: string, name: string, leader: string,
  *   rev: number, compacted: number, auth: boolean, user: string, root: boolean, readOnly: boolean,
  *   maxTxnOps: number, maxRequestBytes: number, quota: number, alarms: string[], known: boolean,
- *   read?: any[], write?: any[], now?: number}} Session
+ *   read?: any[], write?: any[], now?: number, restored?: number, client_cas?: number[]}} Session
  * `read`, `write`: the ranges that the user may read, and write. `now`: the member's clock at the last refresh
+ * `restored`: the time of the last restore or recovery. `client_cas`: the IDs of the CAs that the member trusts
  */
 
 /** @type {Session} */

@@ -49,13 +49,16 @@ export function applications({ users, records }) {
 
 /**
  * A certificate is "expiring" with less than 30 days left, or a third of its lifetime if that is shorter.
+ * It is "unknown" if it is revoked, but a restore may have lost the record of its replacement.
  * @param {Application} app @param {number} now milliseconds since 1970
- * @returns {"none" | "revoked" | "expired" | "expiring" | "valid"}
+ * @param {{restored?: number, client_cas?: number[]}} [member] as in the session
+ * @returns {"none" | "unknown" | "revoked" | "expired" | "untrusted" | "expiring" | "valid"}
  */
-export function certificateState({ certificate, revocation }, now) {
+export function certificateState({ certificate, revocation }, now, { restored = 0, client_cas: cas = [] } = {}) {
   if (!certificate) return "none";
-  const { number, from, until } = certificate;
-  if (revocation !== undefined && number < revocation) return "revoked";
+  const { number, from, until, ca } = certificate;
+  if (revocation !== undefined && number < revocation) return revocation < restored ? "unknown" : "revoked";
   if (until < now) return "expired";
+  if (ca !== 0 && cas.length > 0 && !cas.includes(ca)) return "untrusted";
   return until - now < Math.min(WARNING_MS, (until - from) / 3) ? "expiring" : "valid";
 }

@@ -2,8 +2,8 @@
 // cluster's own users.
 
 /**
- * @typedef {{kind: "certificate", user: string, number: bigint, from: number, until: number, gateway: boolean}} Certificate
- * `from` and `until` are in milliseconds since 1970.
+ * @typedef {{kind: "certificate", user: string, number: bigint, from: number, until: number, gateway: boolean, ca: number}} Certificate
+ * `from` and `until` are in milliseconds since 1970. `ca` is 0 if the issuer is unknown.
  * @typedef {{kind: "revocation", user: string, number: bigint}} Revocation
  * @typedef {{kind: "peer", user: string} | {kind: "limit"} | Certificate | Revocation} RoleRecord
  */
@@ -14,12 +14,12 @@
  * @returns {RoleRecord | undefined} undefined for an ordinary role
  */
 export function recordOf(role) {
-  const issued = /^client-cert:(.+):(\d+):(\d+):(\d+):(user|gateway)(?::\d+)?$/s.exec(role);
+  const issued = /^client-cert:(.+):(\d+):(\d+):(\d+):(user|gateway)(?::(\d+))?$/s.exec(role);
   if (issued) {
-    const [, user, number, from, until, kind] = issued;
+    const [, user, number, from, until, kind, ca] = issued;
     return {
       kind: "certificate", user, number: BigInt(number), from: Number(from) * 1000, until: Number(until) * 1000,
-      gateway: kind === "gateway",
+      gateway: kind === "gateway", ca: Number(ca ?? 0),
     };
   }
   const revoked = /^revoked-client:(.+):(\d+)$/s.exec(role);

@@ -43,9 +43,11 @@ const showManage = (name) => showCommands({
 
 /** @param {Application} app @param {number} now */
 function certificateCell(app, now) {
-  const state = certificateState(app, now);
+  const state = certificateState(app, now, session);
   if (!app.certificate) return m("span.dim", app.revocation === undefined ? t.none : t.noneSinceRevocation);
   if (state === "revoked") return m("b.bad", t.revoked);
+  if (state === "unknown") return m("b.warn", t.unknown);
+  if (state === "untrusted") return m("b.bad", t.untrusted);
   const { until, gateway } = app.certificate;
   const date = day(new Date(until));
   return [
@@ -71,7 +73,7 @@ const applicationRow = (app, now) => m("tr", { key: "=" + app.name }, [
 /** @param {import("../model/rights.js").Rights} rights */
 export function applicationsSection(rights) {
   const [apps, now] = [applications(rights), session.now ?? Date.now()];
-  const due = apps.filter((app) => ["expiring", "expired"].includes(certificateState(app, now)));
+  const due = apps.filter((app) => ["expiring", "expired", "untrusted"].includes(certificateState(app, now, session)));
   return m("section.fields.applications", [
     m(".row", [m("h2", t.title), m(".gap"), m("button", { onclick: showAdd }, [icon("plus", 12), t.add])]),
     due.length > 0 && m("p.warn[role=status]", t.due(due.length)),
