@@ -277,7 +277,7 @@ static int add_credentials(struct issuer *is)
         return err;
     if (!has_usable_certificate(is))
         return issue_certificate(is);
-    return s->credentials.has_certificate
+    return admin_has_valid_record(&s->credentials)
                ? 0
                : admin_record_certificate(s->admin, &s->roles,
                                           &is->folder.certificate, &s->msg);
