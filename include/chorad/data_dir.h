@@ -130,7 +130,8 @@ enum data_part {
 struct data_layout {
     const char *data_dir; /* borrowed */
     bool is_pinned[DATA_PARTS];
-    bool is_split; /* any part is pinned */
+    bool
+        is_split; /* a part is pinned, or is also the --wal-dir: no directory may move */
 };
 
 /* Decides what the parts are. Fails with ERR_NOTFOUND if the data directory, a part or
@@ -188,8 +189,8 @@ struct data_path data_member_aside_path(const struct data_layout *layout,
 int data_member_remove_aside(const struct data_layout *layout, const char *name,
                              struct errmsg *msg);
 
-/* Durably removes the store or the snapshots: the files of a pinned part, or else its
- * directory. */
+/* Durably removes the store or the snapshots. In a split layout their directory stays, because
+ * a link may lead into it. */
 int data_member_clear(const struct data_layout *layout, enum data_part part,
                       struct errmsg *msg);
 

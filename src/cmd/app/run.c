@@ -245,6 +245,15 @@ static int open_member(struct app *app, struct errmsg *msg)
     return open_ports(app, msg);
 }
 
+/* An interrupted restore can cause almost any of these failures. */
+static _Noreturn void fail_startup(const struct app *app, const char *text,
+                                   struct errmsg *msg)
+{
+    (void)data_old_mention(app->config->data_dir, ERR_INVALID, msg);
+    app_log_failure(LOG_FATAL, text, msg);
+    log_fatal_exit();
+}
+
 /* Runs before the node opens, so that a startup with unusable certificates
  * creates no WAL or store. */
 static void open_certificates(struct app *app)
@@ -255,11 +264,11 @@ static void open_certificates(struct app *app)
     if (app->config->cluster_dir[0] != '\0' &&
         host_tasks_open(app->config, host_metrics_restart_gauge("cluster-dir"),
                         &app->managed, &msg) < 0)
-        log_fatal("failed to start", LOG_STR("error", msg.text));
+        fail_startup(app, "failed to start", &msg);
     /* The peer settings are checked before the client settings, as in etcd. */
     if (peer_tls_open(app->config, &app->peer_tls, &stage, &msg) < 0 ||
         client_tls_open(app->config, &app->client_tls, &stage, &msg) < 0)
-        log_fatal(stage, LOG_STR("error", msg.text));
+        fail_startup(app, stage, &msg);
     app->clients.tls = certificates_tls(app->client_tls);
     app->standby.server = app->clients;
 }
@@ -301,17 +310,14 @@ int app_run(const struct config *config)
              LOG_U64("max-open-files", app.clients.fd_limit));
     pacing_open(config->background_pacing);
     open_tracer(&app);
-    open_certificates(&app);
     app_check_dirs(config);
+    open_certificates(&app);
     CHECK(uv_loop_init(&app.loop) == 0);
     app_turns_start(&app.turns, &app.loop);
-    if (open_member(&app, &msg) < 0) {
-        (void)data_old_mention(config->data_dir, ERR_INVALID, &msg);
-        app_log_failure(
-            LOG_FATAL, app.discovering ? "discovery failed" : "failed to start",
-            &msg);
-        log_fatal_exit();
-    }
+    if (open_member(&app, &msg) < 0)
+        fail_startup(&app,
+                     app.discovering ? "discovery failed" : "failed to start",
+                     &msg);
     app_start_timers(&app);
     CHECK(uv_run(&app.loop, UV_RUN_DEFAULT) == 0);
     /* The signal handles are closed last, so that SIGTERM cannot cut the

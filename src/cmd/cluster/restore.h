@@ -34,8 +34,8 @@ struct host_restore {
     const char *quota;     /* --quota-backend-bytes of the member, or NULL */
     bool replaces_cluster; /* false for `init --from` */
 
-    struct buf
-        revocations; /* the host's file of them; empty for `init --from` */
+    /* The host's copy of the records (credentials.h); empty for `init --from`. */
+    struct buf revocations;
 
     /* Set by restore_read_old. */
     uint64_t old_revision; /* the highest known one of the old cluster */
@@ -107,11 +107,12 @@ void restore_report_settings(const struct new_host *new);
 /* ---- restore_auth.c ---- */
 
 /* Revokes all hosts in a restored store, makes root and `identity` administrators, and
- * enables authentication. Adds the revocations of clients that `known` has, and prints them. */
+ * enables authentication. Adds the revocations and the records of certificates that the list
+ * `known` has, and prints the revocations. */
 int restore_secure_store(struct store *store, const char *identity,
                          struct bytes known, bool *was_enabled,
                          struct errmsg *msg);
-/* Adds those revocations to a running cluster. */
+/* Adds those records to a running cluster. */
 int restore_pass_revocations(struct admin *admin, struct bytes known,
                              struct errmsg *msg);
 

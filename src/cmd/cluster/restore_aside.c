@@ -65,12 +65,12 @@ static void link_old_wal(const struct host_restore *r, const char *name)
 
 /* ---- the move ---- */
 
-static void print_old_dir(const char *path)
+static void print_old_part(const char *path)
 {
     if (file_exists(path))
-        (void)printf(
-            "The old data is in %s. Delete it when you no longer need it.\n",
-            path);
+        (void)printf("A part of the old data is in %s. Keep it as long as "
+                     "the rest.\n",
+                     path);
 }
 
 static void print_old_dirs(const struct old_move *move, const char *name)
@@ -80,7 +80,10 @@ static void print_old_dirs(const struct old_move *move, const char *name)
     struct data_path old_wal =
         data_path(data_wal_path(r->site->data_dir, r->wal_dir).text, name);
 
-    print_old_dir(old_data.text);
+    if (file_exists(old_data.text))
+        (void)printf(
+            "The old data is in %s. Delete it when you no longer need it.\n",
+            old_data.text);
     if (r->options.cluster.join == NULL && file_exists(old_data.text))
         (void)puts("To return to it, restore with that directory as --from, "
                    "and with --skip-hash-check.");
@@ -89,9 +92,9 @@ static void print_old_dirs(const struct old_move *move, const char *name)
             data_member_aside_path(&move->layout, part, name);
 
         if (!file_is_same(dir.text, old_wal.text))
-            print_old_dir(dir.text);
+            print_old_part(dir.text);
     }
-    print_old_dir(old_wal.text);
+    print_old_part(old_wal.text);
 }
 
 static int finish_old_move(const struct old_move *move, const char *name)

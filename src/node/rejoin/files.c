@@ -163,7 +163,7 @@ static int clear_member_dir(const struct data_layout *layout, bool keep,
     /* When an open file is removed, NFS keeps it under a hidden name, and its
      * directory then cannot be removed. The lock file is therefore moved out
      * first. */
-    if (err == 0 && !keep && lock >= 0 && !layout->is_pinned[DATA_PART_STORE] &&
+    if (err == 0 && !keep && lock >= 0 && !layout->is_split &&
         rename(data_path(kv.text, "lock").text, moved.text) != 0)
         err = err_errno(msg, errno, "rename to %s", moved.text);
     if (err == 0)

@@ -81,6 +81,10 @@ int data_layout_read(const char *data_dir, const char *wal_dir,
         layout->is_split |= kind != DATA_PLAIN;
         err = check_link_target(path, msg);
     }
+    /* --wal-dir may be a link to member/wal, or a bind mount of it. */
+    layout->is_split |=
+        has_wal_dir &&
+        file_is_same(wal.text, data_path(data_dir, DATA_WAL).text);
     return err < 0 ? err : check_link_target(wal, msg);
 }
 

@@ -137,7 +137,7 @@ int data_member_clear(const struct data_layout *layout, enum data_part part,
     struct data_path dir = data_part_path(layout->data_dir, part);
     int err = 0;
 
-    if (!layout->is_pinned[part])
+    if (!layout->is_split)
         return file_remove_durably(dir.text, msg);
     for (size_t i = 0; i < STEPS_OUT && err == 0; i++)
         if (steps_out[i].part == part)
