@@ -89,6 +89,8 @@ int restore_newest_revision(struct store *store, int64_t *out,
 
 /* ---- access ---- */
 
+/* Appends the revocations and the records of certificates to a list as in credentials.h. */
+void restore_list_records(struct auth *auth, struct buf *list);
 /* Adds the records and the users of a later state. */
 void restore_later_add(struct restore_later *later, struct auth *auth);
 void restore_later_close(struct restore_later *later);
