@@ -315,6 +315,7 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 	}
 	// The first host has missed one of them.
 	harness.WriteFile(t, first.File("revocations"), strings.Split(string(first.Read("revocations")), "\n")[1]+"\r\n", 0o600)
+	harness.Must(t, os.RemoveAll(filepath.Join(first.Dir, "data/member/kv")))
 
 	harness.RequireText(t, first.Run("restore", "--from", snapshot), "lacks the revocation of leaked")
 	first.FinishSetup()

@@ -48,6 +48,11 @@ func awaitCopy(h *host, file, pattern string) {
 
 // forget makes a stopped host one that was down during all revocations.
 func forget(h *host) {
+	forgetCopy(h)
+	harness.Must(h.T, os.RemoveAll(filepath.Join(h.Dir, "data/member/kv")))
+}
+
+func forgetCopy(h *host) {
 	harness.Must(h.T, os.RemoveAll(h.File("revocations")))
 	harness.Must(h.T, os.RemoveAll(h.File("records")))
 }
@@ -131,6 +136,18 @@ func TestRestoreTakesRevocationsFromTheBackup(t *testing.T) {
 	}
 	_ = requireRefused(h, kept.tls(t, "client"))
 	logIn(h, issue(h, "renew", "web")).Expect(t, 0, "started")
+}
+
+func TestRestoreTakesRevocationsFromTheOldData(t *testing.T) {
+	t.Parallel()
+	h := harness.StartManaged(t, 1, "--bcrypt-cost=4")[0]
+	leaked := issue(h, "add", "leaked", "--prefix", "/l/")
+	snapshot := saveSnapshot(h)
+	revokeEverywhere(h, "revoke", "leaked")
+	h.Member.Kill()
+	forgetCopy(h)
+	restore(h, "--from", snapshot)
+	_ = requireRefused(h, leaked.tls(t, "client"))
 }
 
 func TestRestoreSaysWhatItCouldNotCheck(t *testing.T) {
