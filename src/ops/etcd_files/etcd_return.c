@@ -9,6 +9,8 @@
  *   Older etcd  The removal of the segment where it starts: that of its newest .snap file, which
  *               can be long before the end of its database. It ignores the later records.
  *               An entry that raises the cluster version above its own.
+ *   etcd 3.4    A request of later releases. Members propose one as soon as none runs 3.4, and
+ *               the cluster version follows only when all are reachable.
  *
  * etcd does not record its release, so the cluster version in its database stands for it.
  * A running member observes its WAL. Startup reads the WAL as etcd would, because an earlier
@@ -26,32 +28,44 @@
 
 #define REASON_SNAPSHOT "the WAL continues after a snapshot that etcd lacks"
 #define REASON_PURGE "the WAL no longer has all entries that etcd needs"
-#define REASON_VERSION "the cluster version is higher than etcd's"
+#define REASON_VERSION "the WAL has entries for a later version of etcd"
 
 /* ---- the rules (pure) ---- */
 
-/* Returns the cluster version that the entry sets, or no bytes. */
-static struct bytes version_in_entry(const struct raft_entry *entry)
+/* Returns the cluster version that the entry's request sets, or no bytes. */
+static struct bytes version_in_entry(const struct raft_entry *entry,
+                                     const struct pb_field *request)
 {
     struct bytes version = {0};
     struct cluster_v2 v2;
     struct pb_reader reader;
     struct pb_field field;
 
-    if (entry->type != RAFT_ENTRY_NORMAL || entry->len == 0 ||
-        request_find(entry, &field) < 0)
-        return version;
-    if (field.number == REQUEST_V2) {
+    if (request->number == REQUEST_V2) {
         v2 = cluster_v2_read(bytes_of(entry->data, entry->len));
         return v2.kind == CLUSTER_V2_VERSION ? v2.value : version;
     }
-    if (field.number != REQUEST_CLUSTER_VERSION)
+    if (request->number != REQUEST_CLUSTER_VERSION)
         return version;
-    reader = pb_over(field.bytes);
+    reader = pb_over(request->bytes);
     while (pb_next(&reader, &field) == PB_FIELD)
         if (field.number == FIELD_VERSION && field.wire == PB_LEN)
             version = field.bytes;
     return version;
+}
+
+/* etcd 3.4 crashes on an unknown request. It ignores a hashed password, and would store an
+ * empty one. */
+static bool is_unknown_to_etcd34(const struct pb_field *request)
+{
+    struct request_auth user;
+
+    if (request->number == REQUEST_USER_ADD ||
+        request->number == REQUEST_USER_CHANGE_PASSWORD)
+        return request_read_auth(request->number, request->bytes, &user) == 0 &&
+               user.hashed.len > 0 && user.password.len == 0;
+    return request->number == REQUEST_AUTH_STATUS ||
+           request->number >= REQUEST_CLUSTER_VERSION;
 }
 
 static bool is_above_release(const struct etcd_return *watch, const char *text)
@@ -62,12 +76,20 @@ static bool is_above_release(const struct etcd_return *watch, const char *text)
            cluster_semver_compare(version, watch->release) > 0;
 }
 
-static bool raises_version(const struct etcd_return *watch,
-                           const struct raft_entry *entry)
+static bool needs_later_release(const struct etcd_return *watch,
+                                const struct raft_entry *entry)
 {
-    struct bytes version = version_in_entry(entry);
     char text[SNAPSHOT_VERSION_MAX + 1];
+    struct pb_field request;
+    struct bytes version;
 
+    if (entry->type != RAFT_ENTRY_NORMAL || entry->len == 0 ||
+        request_find(entry, &request) < 0)
+        return false;
+    if (cluster_semver_compare(watch->release, OLDEST_RELEASE) == 0 &&
+        is_unknown_to_etcd34(&request))
+        return true;
+    version = version_in_entry(entry, &request);
     if (version.len == 0 || version.len > SNAPSHOT_VERSION_MAX)
         return false;
     (void)snprintf(text, sizeof(text), "%.*s", (int)version.len,
@@ -84,7 +106,7 @@ static const char *obstacle_in_batch(const struct etcd_return *watch,
                                      batch->snapshot->index > watch->applied)))
         return REASON_SNAPSHOT;
     for (size_t i = 0; i < batch->entry_count; i++)
-        if (raises_version(watch, &batch->entries[i]))
+        if (needs_later_release(watch, &batch->entries[i]))
             return REASON_VERSION;
     return NULL;
 }
@@ -190,11 +212,11 @@ static bool entries_lead_to_records(const struct wal_contents *log)
     return true;
 }
 
-static int refuse_higher_version(void *arg, const struct raft_entry *entry,
-                                 struct errmsg *msg)
+static int refuse_later_release(void *arg, const struct raft_entry *entry,
+                                struct errmsg *msg)
 {
     (void)msg;
-    return raises_version(arg, entry) ? ERR_UNSUPPORTED : 0;
+    return needs_later_release(arg, entry) ? ERR_UNSUPPORTED : 0;
 }
 
 /* Sets watch->wal_start, and returns why etcd could not replay the WAL, or NULL. */
@@ -202,7 +224,7 @@ static const char *obstacle_in_wal(struct etcd_return *watch,
                                    const char *wal_dir)
 {
     struct wal_visit visit = {
-        .after = watch->applied, .entry = refuse_higher_version, .arg = watch};
+        .after = watch->applied, .entry = refuse_later_release, .arg = watch};
     struct wal_contents log;
     struct errmsg msg;
     int err = watch->uses_newest_record

@@ -230,6 +230,7 @@ func TestReturnAfterASnapshotFromEtcd(t *testing.T) {
 		cluster := startEtcds(t, etcd, 3, "--snapshot-count=100")
 		other, s := cluster.Members[0], cluster.Members[2]
 		id, _ := memberID(t, s)
+		outrunLog(t, other)
 		s.Shutdown(t)
 		outrunLog(t, other)
 		outrunLog(t, other)
@@ -238,6 +239,11 @@ func TestReturnAfterASnapshotFromEtcd(t *testing.T) {
 		s.Shutdown(t)
 		requireStale(t, s)
 		requireRenameWasNeeded(t, s, etcd)
+		// This directory has .snap files, so etcd fails in another way without its database.
+		requireEtcdFails(t, s, etcd)
+		switchTo(t, s, harness.Chorad(t))
+		requireKeys(t, s, 11)
+		requireStale(t, s)
 		replaceWithEtcd(t, s, other, id, etcd)
 		requireKeys(t, s, 11)
 	})
@@ -250,7 +256,7 @@ func TestHigherClusterVersionEndsTheReturn(t *testing.T) {
 		switchTo(t, s, chorad)
 		undoRename := keepNotes(t, s)
 		switchTo(t, last, chorad)
-		s.AwaitLog(t, renamed)
+		s.AwaitLog(t, "updated storage version")
 		fill(t, s, 10, 20, 1, 10)
 		requireKeys(t, last, 20)
 		requireStale(t, last)
@@ -293,7 +299,7 @@ func TestSecondTrialOfARestoredEtcd(t *testing.T) {
 		requireKeys(t, s, 10)
 		switchTo(t, last, chorad)
 		switchTo(t, s, chorad)
-		last.AwaitLog(t, "the cluster version is higher")
+		last.AwaitLog(t, renamed)
 	})
 }
 

@@ -64,12 +64,14 @@ static void add_record(struct member *m, struct wal_position at, bool is_own)
     raft_snapshot_unref(snapshot);
 }
 
-static void add_version(struct member *m, const char *version)
+/* Appends a request with one field, without committing it. */
+static void add_request(struct member *m, enum request_kind kind,
+                        uint32_t field, const char *value)
 {
     uint8_t body[32];
-    uint8_t *end = pb_put_bytes(body, 1, text(version));
+    uint8_t *end = pb_put_bytes(body, field, text(value));
     struct shared *request =
-        request_wrap(&(struct request_stamp){.id = 1}, REQUEST_CLUSTER_VERSION,
+        request_wrap(&(struct request_stamp){.id = 1}, kind,
                      bytes_of(body, (size_t)(end - body)));
 
     add_entry(m, bytes_of(request->data, request->len), false);
@@ -179,12 +181,12 @@ static void purge_of_first_segment(struct member *m)
 
 static void version_35(struct member *m)
 {
-    add_version(m, "3.5.0");
+    add_request(m, REQUEST_CLUSTER_VERSION, 1, "3.5.0");
 }
 
 static void version_37(struct member *m)
 {
-    add_version(m, "3.7.0");
+    add_request(m, REQUEST_CLUSTER_VERSION, 1, "3.7.0");
 }
 
 static void version_35_as_v2_request(struct member *m)
@@ -196,6 +198,21 @@ static void version_35_as_v2_request(struct member *m)
     end = pb_put_bytes(end, 3, text("/0/version"));
     end = pb_put_bytes(end, 4, text("3.5.0"));
     add_entry(m, bytes_of(request, (size_t)(end - request)), false);
+}
+
+static void auth_status(struct member *m)
+{
+    add_request(m, REQUEST_AUTH_STATUS, 1, "");
+}
+
+static void plain_password(struct member *m)
+{
+    add_request(m, REQUEST_USER_CHANGE_PASSWORD, 2, "secret");
+}
+
+static void hashed_password(struct member *m)
+{
+    add_request(m, REQUEST_USER_CHANGE_PASSWORD, 3, "hash");
 }
 
 static void empty_database_hides_the_file(struct member *m)
@@ -234,6 +251,10 @@ static const struct {
     {"3.0.0", version_37, true},
     {"3.6.0", version_37, true},
     {"3.7.0", version_37, false},
+    {"3.4.0", auth_status, true},
+    {"3.5.0", auth_status, false},
+    {"3.4.0", plain_password, false},
+    {"3.4.0", hashed_password, true},
 };
 
 static bool is_stale(const struct member *m)
