@@ -256,7 +256,9 @@ func TestHigherClusterVersionEndsTheReturn(t *testing.T) {
 		switchTo(t, s, chorad)
 		undoRename := keepNotes(t, s)
 		switchTo(t, last, chorad)
-		s.AwaitLog(t, "updated storage version")
+		harness.Await(t, "the version 3.7", func() bool {
+			return strings.Contains(s.Etcdctl("endpoint", "status", "-w", "json").Stdout, `"storageVersion":"3.7.0"`)
+		})
 		fill(t, s, 10, 20, 1, 10)
 		requireKeys(t, last, 20)
 		requireStale(t, last)
