@@ -11,6 +11,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
 #include "chorad/data_dir.h"
+#include "chorad/etcd_files.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -191,6 +192,7 @@ int rejoin_move_aside(const struct node_config *config,
         err = wal_exists(data_path(config->data_dir, DATA_WAL).text, &inner_wal,
                          msg);
     keep = inner_wal || !move.empty_store;
+    (void)etcd_return_end(config->data_dir, "the member rejoins its cluster");
     if (err == 0 && config->wal_dir != NULL && !move.resumes)
         err = file_remove_durably(
             data_path(config->wal_dir, DATA_NAME_LOST).text, msg);

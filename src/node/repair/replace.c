@@ -195,6 +195,8 @@ static int record_replacement(struct replacement *r, uint64_t source_term,
         snapshot =
             raft_snapshot_new(r->info.index, r->info.term, &r->conf, NULL);
         state.commit = r->info.index;
+        (void)etcd_return_end(r->target->config->data_dir,
+                              "a repair skips entries of the WAL");
     }
     CHECK(repair_reaches_wal(r->info.index, log->snapshot.index));
     CHECK(state.term >= log->hard_state.term);

@@ -342,6 +342,45 @@ func TestPurgedSegmentEndsTheReturn(t *testing.T) {
 	})
 }
 
+func TestRepairThatSkipsEntriesEndsTheReturn(t *testing.T) {
+	t.Parallel()
+	etcd := harness.Tool(t, "etcd")
+	cluster := startEtcds(t, etcd, 3)
+	for _, s := range cluster.Members {
+		switchTo(t, s, harness.Chorad(t))
+	}
+	source, s := cluster.Members[1], cluster.Members[2]
+	harness.Await(t, "the list of sources", func() bool {
+		peers, _ := os.ReadFile(filepath.Join(s.DataDir, "member/repair/peers"))
+		return strings.Contains(string(peers), source.PeerURL)
+	})
+	s.Shutdown(t)
+	fill(t, source, 10, 20, 1, 10)
+	harness.WriteFile(t, filepath.Join(s.DataDir, "member/kv/data.mdb"), strings.Repeat("x", 1<<16), 0o600)
+	s.Restart(t)
+	s.AwaitLog(t, "repaired the store")
+	harness.RequireText(t, s.Log(), "a repair skips entries")
+	requireKeys(t, s, 20)
+	requireStale(t, s)
+	requireRenameWasNeeded(t, s, etcd)
+}
+
+func TestRejoinEndsTheReturn(t *testing.T) {
+	t.Parallel()
+	cluster := startEtcds(t, harness.Tool(t, "etcd"), 3)
+	for _, s := range cluster.Members {
+		switchWith(t, s, harness.Chorad(t), "--auto-rejoin")
+	}
+	s := cluster.Members[2]
+	s.Shutdown(t)
+	harness.Must(t, os.RemoveAll(filepath.Join(s.DataDir, "member/wal")))
+	s.Restart(t)
+	harness.Await(t, "the promotion", func() bool { return s.Etcdctl("get", "k000009").Stdout != "" })
+	if exists(database(s)) || !exists(filepath.Join(s.DataDir, "lost/member/snap/db.stale")) {
+		t.Fatal(s.LogTail(40))
+	}
+}
+
 func TestReturnAfterARecovery(t *testing.T) {
 	t.Parallel()
 	etcd, chorad := harness.Tool(t, "etcd"), harness.Chorad(t)
