@@ -44,7 +44,8 @@ static const char imported_readme[] =
     "If chorad starts here after etcd has run again, it imports etcd's data\n"
     "again, and keeps its earlier data in member/kv.stale.\n\n"
     "Once etcd can no longer start here, the database is named db.stale.\n"
-    "That can happen within seconds.\n" REPLACE_ADVICE;
+    "That can happen within seconds. etcd then exits with an error such as\n"
+    "\"failed to find database snapshot file\".\n\n" REPLACE_ADVICE;
 
 static const char retired_readme[] =
     "This data directory belongs to chorad, which imported it from etcd.\n\n"
