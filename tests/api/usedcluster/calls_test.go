@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -27,7 +28,11 @@ import (
 
 func dial(t *testing.T, h *host) *grpc.ClientConn {
 	const pause = 20 * time.Millisecond
-	conn, err := grpc.NewClient("passthrough:///"+h.Endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	security := insecure.NewCredentials()
+	if h.TLS() != nil {
+		security = credentials.NewTLS(h.TLS())
+	}
+	conn, err := grpc.NewClient("passthrough:///"+h.Endpoint, grpc.WithTransportCredentials(security),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: harness.Patience(),
 			Backoff: backoff.Config{BaseDelay: pause, Multiplier: 1, MaxDelay: pause}}))
 	harness.Must(t, err)
@@ -44,7 +49,11 @@ func isOneOf(err error, kinds ...error) bool {
 	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }
 
-func needsLogin(err error) bool {
+func (l *lab) needsLogin(err error) bool {
+	// Without a token, the certificate counts as a user with an empty name.
+	if l.site.clients == passwordClients && l.token == "" && errors.Is(err, rpctypes.ErrGRPCPermissionDenied) {
+		return true
+	}
 	// etcd does not translate these errors in every call, so only their ends are the same.
 	return err != nil && slices.ContainsFunc([]string{"invalid auth token", "user name is empty", "revision of auth store is old", "revision in header is old"},
 		func(text string) bool { return strings.HasSuffix(err.Error(), text) })
@@ -93,7 +102,7 @@ func try[Q, R any](l *lab, h *host, method rpc[Q, R], request Q) (response R, er
 		if ctx.Err() != nil {
 			limit += limit / 2
 		}
-		if needsLogin(err) {
+		if l.needsLogin(err) {
 			l.logIn(h, limit)
 		} else if !isTransient(err) {
 			return nil
@@ -120,8 +129,8 @@ func refused[Q, R any](l *lab, h *host, method rpc[Q, R], request Q, want ...err
 	}
 }
 
-func getJSON(url string, into any) error {
-	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+func (p port) getJSON(url string, into any) error {
+	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: p.config}}
 	response, err := client.Get(url)
 	if err != nil {
 		return err
@@ -148,7 +157,7 @@ func (l *lab) awaitServing(h *host) {
 		ctx, cancel := l.context(5 * electionTimeout)
 		defer cancel()
 		response, err := h.maintenance().Status(ctx, &pb.StatusRequest{})
-		if needsLogin(err) {
+		if l.needsLogin(err) {
 			l.logIn(h, 5*electionTimeout)
 		}
 		if err == nil && response.Leader == 0 {
@@ -163,7 +172,7 @@ func (l *lab) awaitVersion(minor int) {
 	for _, h := range l.running() {
 		l.await(fmt.Sprintf("cluster version 3.%d on %v", minor, h), func() error {
 			var version struct{ Etcdcluster string }
-			err := getJSON(h.ClientURL+"/version", &version)
+			err := l.clientPort.getJSON(h.ClientURL+"/version", &version)
 			if err == nil && version.Etcdcluster != fmt.Sprintf("3.%d.0", minor) {
 				return fmt.Errorf("it reports %s", version.Etcdcluster)
 			}

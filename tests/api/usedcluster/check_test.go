@@ -62,7 +62,7 @@ func (l *lab) differences(h *host) error {
 		err = errors.Join(l.compareKeys(h, true), l.comparePeerMembers(h))
 	}
 	if !h.learner && err == nil {
-		err = errors.Join(l.compareKeys(h, false), l.compareMembers(call(l, h, h.cluster().MemberList, &pb.MemberListRequest{}).Members),
+		err = errors.Join(l.compareKeys(h, false), l.compareMembers(h, call(l, h, h.cluster().MemberList, &pb.MemberListRequest{}).Members),
 			l.compareHash(h), l.compareLeases(h), l.compareAuth(h), l.compareAuthRevision(h), l.compareAlarms(h))
 	}
 	if err != nil {
@@ -89,7 +89,7 @@ func describeMember(m *pb.Member) string {
 	return fmt.Sprintf("%016x name=%q peer=%v client=%v learner=%v", m.ID, m.Name, m.PeerURLs, m.ClientURLs, m.IsLearner)
 }
 
-func (l *lab) compareMembers(members []*pb.Member) error {
+func (l *lab) compareMembers(of *host, members []*pb.Member) error {
 	var got, want []string
 	for _, m := range members {
 		if slices.ContainsFunc(l.members, func(h *host) bool { return h.disputed && h.id == m.ID }) {
@@ -98,6 +98,9 @@ func (l *lab) compareMembers(members []*pb.Member) error {
 		got = append(got, describeMember(m))
 	}
 	for _, h := range l.members {
+		if h == of.overlooks && !slices.ContainsFunc(members, func(m *pb.Member) bool { return m.ID == h.id }) {
+			continue
+		}
 		m := &pb.Member{ID: h.id, PeerURLs: []string{h.PeerURL}, IsLearner: h.learner}
 		if h.published {
 			m.Name, m.ClientURLs = h.Name, []string{h.ClientURL}
@@ -110,10 +113,10 @@ func (l *lab) compareMembers(members []*pb.Member) error {
 // comparePeerMembers uses the list that the member gives to joining members.
 func (l *lab) comparePeerMembers(h *host) error {
 	var members []*pb.Member
-	if err := getJSON(h.PeerURL+"/members", &members); err != nil {
+	if err := l.peerPort.getJSON(h.PeerURL+"/members", &members); err != nil {
 		return err
 	}
-	return l.compareMembers(members)
+	return l.compareMembers(h, members)
 }
 
 func describeKey(kv *mvccpb.KeyValue) string {

@@ -156,19 +156,8 @@ func (l *lab) disarmOrphan() {
 	}
 }
 
-// userAdmin returns a voter that may add users and change passwords. The manual sends these
-// requests to etcd while a member may run 3.4.
-func (l *lab) userAdmin() *host {
-	voters := l.runningVoters()
-	old := slices.DeleteFunc(slices.Clone(voters), func(h *host) bool { return h.setup.program != etcd34 })
-	if len(old) > 0 {
-		return l.oneOf(old)
-	}
-	return l.oneOf(voters)
-}
-
 func (l *lab) addUser(name, role string) {
-	h, u := l.userAdmin(), user{l.unique("password"), role}
+	h, u := l.anyVoter(), user{l.unique("password"), role}
 	call(l, h, h.auth().RoleAdd, &pb.AuthRoleAddRequest{Name: role}, rpctypes.ErrGRPCRoleAlreadyExist)
 	call(l, h, h.auth().UserAdd, &pb.AuthUserAddRequest{Name: name, Password: u.password,
 		Options: &authpb.UserAddOptions{}}, rpctypes.ErrGRPCUserAlreadyExist)
@@ -179,11 +168,15 @@ func (l *lab) addUser(name, role string) {
 // changeUsers adds a user with a role. It also deletes an older user, or its role, or changes its password.
 func (l *lab) changeUsers() {
 	older := slices.DeleteFunc(slices.Sorted(maps.Keys(l.users)), func(name string) bool { return name == "root" })
-	h, role, prefix := l.userAdmin(), l.unique("role"), l.unique("prefix")
+	h, role, prefix := l.anyVoter(), l.unique("role"), l.unique("prefix")
 	l.addUser(l.unique("user"), role)
 	call(l, h, h.auth().RoleGrantPermission, &pb.AuthRoleGrantPermissionRequest{Name: role,
 		Perm: &authpb.Permission{Key: []byte(prefix), RangeEnd: []byte(prefix + "~")}})
 	l.roles[role] = prefix
+	// Only chorad has AuthStatus at every cluster version.
+	if runsChorad(h) && call(l, h, h.auth().AuthStatus, &pb.AuthStatusRequest{}).Enabled != l.auth {
+		fail("%v does not report that authentication is enabled=%v", h, l.auth)
+	}
 	if len(older) == 0 {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -47,9 +48,9 @@ func (l *lab) restore(source string, names []string, tool *program, s setup) {
 	l.discard(l.members...)
 	l.setFounders(names, token)
 	for _, h := range l.members {
-		l.command(toolPath(l.t, tool.restorer), "snapshot", "restore", snapshot, "--name", h.Name,
+		l.command(toolPath(l.t, tool.restorer), append([]string{"snapshot", "restore", snapshot, "--name", h.Name,
 			"--data-dir", h.DataDir, "--initial-advertise-peer-urls", h.PeerURL,
-			"--initial-cluster", l.initialCluster(), "--initial-cluster-token", token)
+			"--initial-cluster", l.initialCluster(), "--initial-cluster-token", token}, h.walFlags()...)...)
 		h.setup = s
 	}
 	l.start(l.members...)
@@ -63,7 +64,7 @@ const byCopy, byArchive backupMethod = "cp", "tar"
 // backup describes the copies of data directories from before a trial of chorad.
 type backup struct {
 	method backupMethod
-	paths  map[*host]string
+	paths  map[string]string // of the copy of each directory
 	setups map[*host]setup
 	record record
 }
@@ -72,14 +73,17 @@ type backup struct {
 func (l *lab) backUpAndTry(savedNames []string, method backupMethod, triedNames []string, s setup) {
 	saved := l.named(savedNames)
 	l.stop(terminate, saved...)
-	l.backup = backup{method, map[*host]string{}, map[*host]setup{}, l.record.clone()}
+	l.backup = backup{method, map[string]string{}, map[*host]setup{}, l.record.clone()}
 	for _, h := range saved {
-		path := l.newPath("backup-" + h.Name)
-		l.backup.paths[h], l.backup.setups[h] = path, h.setup
-		if method == byCopy {
-			l.command("cp", "-a", "--sparse=always", h.DataDir, path)
-		} else {
-			l.command("tar", "--sparse", "-C", h.DataDir, "-cf", path, ".")
+		l.backup.setups[h] = h.setup
+		for _, dir := range h.directories() {
+			path := l.newPath("backup-" + filepath.Base(dir))
+			l.backup.paths[dir] = path
+			if method == byCopy {
+				l.command("cp", "-a", "--sparse=always", dir, path)
+			} else {
+				l.command("tar", "--sparse", "-C", dir, "-cf", path, ".")
+			}
 		}
 		if slices.Contains(triedNames, h.Name) {
 			h.setup = s
@@ -93,14 +97,16 @@ func (l *lab) backUpAndTry(savedNames []string, method backupMethod, triedNames 
 func (l *lab) rollBack(signal stopSignal, wholeCluster bool) {
 	all := l.running()
 	l.stop(signal, all...)
-	for h, path := range l.backup.paths {
+	for dir, path := range l.backup.paths {
 		if l.backup.method == byCopy {
-			l.command("cp", "-a", "--sparse=always", path+"/.", h.DataDir)
+			l.command("cp", "-a", "--sparse=always", path+"/.", dir)
 		} else {
-			l.command("tar", "-C", h.DataDir, "-xf", path)
+			l.command("tar", "-C", dir, "-xf", path)
 		}
 		must(os.RemoveAll(path))
-		h.setup = l.backup.setups[h]
+	}
+	for h, s := range l.backup.setups {
+		h.setup = s
 	}
 	if wholeCluster {
 		l.record, l.token = l.backup.record, ""
@@ -118,21 +124,44 @@ func (l *lab) awaitFrozen(name string) {
 	})
 }
 
-func (l *lab) undoImport(name string, signal stopSignal, s setup) {
+// endTrial returns a member to etcd. The name of etcd's database must show whether etcd can start on it.
+func (l *lab) endTrial(name string, o outage, s setup) {
 	h := l.host(name)
-	l.stopUnderWrites(h, signal)
+	l.takeDown(h, o)
 	if err := os.Rename(database(h)+".frozen", database(h)); !errors.Is(err, fs.ErrNotExist) {
 		must(err)
 	}
-	h.setup = s
-	l.start(h)
+	if _, err := os.Stat(database(h)); err == nil {
+		l.counts["trials that etcd continued"]++
+		l.resume(h, s)
+		return
+	}
+	if stale, _ := filepath.Glob(database(h) + ".stale*"); len(stale) == 0 {
+		fail("%v has neither db, db.frozen nor db.stale", h)
+	}
+	// Only a snapshot ends a trial this early: the leader's, or for etcd 3.7 also the member's own.
+	if !strings.Contains(h.Log()[h.switchedAt:], appliedSnapshot) && (s.program != etcd37 || h.setup.snapshotCount == 0) {
+		fail("%v has renamed etcd's database to db.stale without a snapshot", h)
+	}
+	if s.program == etcd37 && (len(l.runningVoters()) < l.quorum() || l.rng.IntN(2) == 0) {
+		l.counts["trials with db.stale that ended by an export"]++
+		l.moveToExport(h, s)
+		return
+	}
+	l.counts["trials with db.stale that ended by a replacement"]++
+	l.replace(h, s)
 }
 
-func (l *lab) export(name string, signal stopSignal, s setup) {
-	h, to := l.host(name), l.newPath(name)
-	l.stopUnderWrites(h, signal)
-	l.command(harness.Chorad(l.t), "export", "--data-dir", h.DataDir, "--to", to)
+func (l *lab) export(name string, o outage, s setup) {
+	l.takeDown(l.host(name), o)
+	l.moveToExport(l.host(name), s)
+}
+
+// moveToExport starts a stopped member on its export, which has its own WAL.
+func (l *lab) moveToExport(h *host, s setup) {
+	to := l.newPath(h.Name)
+	l.command(harness.Chorad(l.t), append([]string{"export", "--data-dir", h.DataDir, "--to", to}, h.walFlags()...)...)
 	l.discard(h)
-	h.DataDir, h.setup = to, s
-	l.start(h)
+	h.DataDir, h.walDir = to, ""
+	l.resume(h, s)
 }

@@ -9,34 +9,34 @@ import (
 	"testing"
 )
 
-func describePlan(p plan) string {
-	var lines []string
-	for _, s := range p.steps {
-		lines = append(lines, s.text)
-	}
-	return strings.Join(lines, "\n")
-}
-
 // The seeds of the release tier must reach every route and every program.
 func TestPlans(t *testing.T) {
 	t.Parallel()
 	var all strings.Builder
 	for seed := range uint64(200) {
-		text := describePlan(newPlan(seed + 1))
-		if again := describePlan(newPlan(seed + 1)); again != text {
+		text := newPlan(seed + 1).String()
+		if again := newPlan(seed + 1).String(); again != text {
 			t.Fatalf("seed %d has two plans:\n%s\n\n%s", seed+1, text, again)
 		}
-		all.WriteString(text + "\n")
+		all.WriteString(text)
 	}
 	wanted := []string{"--force-new-cluster", "--max-learners=2", "one learner too many", "lists as a voter",
-		"with cp", "with tar", "db.frozen", "undo the import", "export it", "kill it after", "to etcd-3.7"}
+		"with cp", "with tar", "db.frozen", "undo the import", "export it", "kill it after", "to etcd-3.7",
+		"beyond the limit of", "must list it or exit", "must list it\n", "only an absent member"}
 	for _, p := range []*program{etcd34, etcd350, etcd3516, etcd35, etcd36, etcd37, chorad} {
-		wanted = append(wanted, "restore it with "+p.restorer+" ", "("+p.String()+"), and let it catch up")
+		wanted = append(wanted, "restore it with "+p.restorer+" ", "("+p.String()+"), write until it needs a snapshot")
 	}
 	for _, text := range wanted {
 		if !strings.Contains(all.String(), text) {
 			t.Errorf("no plan contains %q", text)
 		}
+	}
+}
+
+func TestFewPlans(t *testing.T) {
+	t.Parallel()
+	if _, missing := fewPlans(1); len(missing) > 0 {
+		t.Errorf("no plan of CI matches %q; adjust the weights of the planner, or the limits in fewPlans", missing)
 	}
 }
 
@@ -48,7 +48,7 @@ func TestChecksDetect(t *testing.T) {
 		l.changeLeases()
 		l.changeUsers()
 		l.enableAuth()
-		l.addMember("m2", true)
+		l.addMember("m2", true, "m1")
 		l.join("m2", setup{etcd37, 0, 1})
 		l.check()
 		l.checkMinority()

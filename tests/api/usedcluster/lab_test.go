@@ -22,11 +22,15 @@ import (
 type host struct {
 	*harness.Server
 	setup     setup
+	walDir    string           // empty if the WAL is in the data directory
 	conn      *grpc.ClientConn // nil unless the process should be running
 	id        uint64
 	learner   bool
-	disputed  bool // a learner that etcd's member table lists as a voter
-	published bool // whether it has ever started, so that the members know its name
+	disputed  bool  // a learner that etcd's member table lists as a voter
+	overlooks *host // a learner that this member may have refused, and need not list yet
+	published bool  // whether it has ever started, so that the members know its name
+	// switchedAt is the length of the server log when the member got its current program.
+	switchedAt int
 }
 
 func (h *host) String() string { return fmt.Sprintf("%s (%v)", h.Name, h.setup.program) }
@@ -43,6 +47,10 @@ type lab struct {
 	t   *testing.T
 	rng *rand.Rand // chooses keys, values, and the member that gets a request
 	dir string
+
+	clientPort, peerPort port
+	site                 site
+
 	record
 	hosts     map[string]*host
 	members   []*host
@@ -95,8 +103,12 @@ func (l *lab) newPath(prefix string) string { return filepath.Join(l.dir, l.uniq
 // host returns the host of that name, and creates it at the first call.
 func (l *lab) host(name string) *host {
 	if l.hosts[name] == nil {
-		s := harness.New(l.t, harness.Options{Name: name, DataDir: filepath.Join(l.dir, name)})
+		s := harness.New(l.t, harness.Options{Name: name, DataDir: filepath.Join(l.dir, name),
+			ClientTLS: l.clientPort.config, PeerScheme: l.peerPort.scheme()})
 		l.hosts[name] = &host{Server: s}
+		if l.site.wals == walsSeparate || l.site.wals == walsMixed && len(l.hosts)%2 == 1 {
+			l.hosts[name].walDir = s.DataDir + "-wal"
+		}
 	}
 	return l.hosts[name]
 }
@@ -139,11 +151,16 @@ func (l *lab) initialCluster() string {
 
 // launch starts a member without waiting for it.
 func (l *lab) launch(h *host, s setup, flags ...string) {
+	binary := toolPath(l.t, s.name)
+	if binary != h.Binary {
+		h.switchedAt = len(h.Log())
+	}
 	h.setup, h.published, h.Cluster = s, true, l.initialCluster()
-	h.SetBinary(toolPath(l.t, s.name))
+	h.SetBinary(binary)
 	// A simple token of etcd 3.4 is valid on no later version, and a learner cannot issue its own.
 	key := harness.WriteFile(l.t, filepath.Join(l.dir, h.Name+".key"), strings.Repeat("k", 32), 0o600)
-	h.SetArgs(slices.Concat(s.flags(), flags, []string{"--auth-token=jwt,sign-method=HS256,ttl=1h,priv-key=" + key})...)
+	h.SetArgs(slices.Concat(s.flags(), flags, h.walFlags(), l.clientPort.flags, l.peerPort.flags,
+		[]string{"--auth-token=jwt,sign-method=HS256,ttl=1h,priv-key=" + key})...)
 	must(h.Launch())
 	h.conn = dial(l.t, h)
 	l.sawChorad = l.sawChorad || s.program == chorad
@@ -173,7 +190,7 @@ func (s stopSignal) String() string {
 func (l *lab) stop(signal stopSignal, hosts ...*host) {
 	// An etcd leader waits 5 s for a successor that is stopping too, so it stops last.
 	if signal == terminate && len(hosts) > 1 {
-		leader := l.status(hosts[0]).Leader
+		leader := l.status(l.runningVoters()[0]).Leader
 		if i := slices.IndexFunc(hosts, func(h *host) bool { return h.id == leader }); i >= 0 {
 			l.signalAndWait(signal, without(hosts, hosts[i]))
 		}

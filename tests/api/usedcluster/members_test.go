@@ -44,8 +44,8 @@ func (l *lab) listMembers(h *host) []*pb.Member {
 
 // addMember looks for the member before each attempt. If an earlier attempt has added a second
 // voter, there is no quorum to refuse another.
-func (l *lab) addMember(name string, learner bool) {
-	h, via := l.host(name), l.anyVoter()
+func (l *lab) addMember(name string, learner bool, viaName string) {
+	h, via := l.host(name), l.host(viaName)
 	add := func(ctx context.Context, request *pb.MemberAddRequest, _ ...grpc.CallOption) (*pb.Member, error) {
 		list, err := via.cluster().MemberList(ctx, &pb.MemberListRequest{})
 		if err != nil {
@@ -64,7 +64,7 @@ func (l *lab) addMember(name string, learner bool) {
 	if added == nil {
 		added = call(l, via, add, request)
 	}
-	h.id, h.learner, h.Existing = added.ID, learner, true
+	h.id, h.learner, h.Existing, h.published = added.ID, learner, true, false
 	l.members = append(l.members, h)
 }
 
@@ -96,8 +96,7 @@ func (l *lab) awaitPublished(h *host) {
 }
 
 // promote asks the leader, because older etcd followers do not forward the token.
-func (l *lab) promote(name string) {
-	h, leader := l.host(name), l.anyVoter()
+func (l *lab) promote(h, leader *host) {
 	l.await(fmt.Sprint("the promotion of ", h), func() error {
 		l.lead(leader)
 		_, err := try(l, leader, leader.cluster().MemberPromote, &pb.MemberPromoteRequest{ID: h.id})
@@ -123,17 +122,26 @@ func (l *lab) remove(name string) {
 	l.discard(h)
 }
 
+// replace starts an empty member with the name, the URLs and the role of a stopped one.
+func (l *lab) replace(h *host, s setup) {
+	l.remove(h.Name)
+	l.addMember(h.Name, h.learner, l.anyVoter().Name)
+	l.join(h.Name, s)
+}
+
 // discard kills the hosts' processes and deletes their data.
 func (l *lab) discard(hosts ...*host) {
 	l.stop(kill, hosts...)
 	for _, h := range hosts {
-		must(os.RemoveAll(h.DataDir))
+		for _, dir := range h.directories() {
+			must(os.RemoveAll(dir))
+		}
 	}
 }
 
 func (l *lab) updatePeerURL(name string) {
 	h, via := l.host(name), l.anyVoter()
-	h.PeerURL = fmt.Sprint("http://127.0.0.1:", harness.FreePortWith(l.t))
+	h.PeerURL = fmt.Sprint(l.peerPort.scheme(), "://127.0.0.1:", harness.FreePortWith(l.t))
 	call(l, via, via.cluster().MemberUpdate, &pb.MemberUpdateRequest{ID: h.id, PeerURLs: []string{h.PeerURL}})
 }
 
@@ -145,8 +153,8 @@ func (l *lab) move(name string) {
 	}
 }
 
-func (l *lab) refuseLearner(name string) {
-	via := l.anyVoter()
+func (l *lab) refuseLearner(name, viaName string) {
+	via := l.host(viaName)
 	refused(l, via, via.cluster().MemberAdd, &pb.MemberAddRequest{PeerURLs: []string{l.host(name).PeerURL}, IsLearner: true},
 		rpctypes.ErrGRPCTooManyLearners)
 	// An added member's ID depends on its URL and the current second. The next request of this host

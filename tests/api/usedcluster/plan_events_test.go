@@ -3,20 +3,21 @@ package usedcluster
 // Plans the events of daily operation, which happen before, during and after a migration.
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
 
-const maxVoters = 4
-
 // event plans one event of any kind. A member that it starts gets the setup.
 func (p *planner) event(s setup) {
+	strict, lenient := p.strictAndLenient()
 	p.choose(
 		option{4, true, p.changeData},
-		option{6, true, func() { p.changeMembers(s) }},
+		option{7, true, func() { p.changeMembers(s) }},
 		option{2, true, p.restart},
 		option{1, p.etcd.snapshotCount != 0, p.churn},
-		option{2, len(p.canLag()) > 0, func() { p.catchUp(p.canLag()[0]) }},
+		option{2, len(p.dispensable()) > 0, p.catchUp},
+		option{10, strict != nil && s.program == chorad, func() { p.outgrowLimit(strict, lenient, s) }},
 	)
 }
 
@@ -26,27 +27,28 @@ func (p *planner) quietEvent() { pick(p, p.changeData, p.changeData, p.restart)(
 func (p *planner) changeData() {
 	p.choose(
 		option{2, true, p.serve},
-		option{3, p.canAddUsers(), func() { p.add((*lab).changeUsers, "change users and roles") }},
+		option{3, true, p.changeUsers},
 		option{3, !p.alarm, func() { p.add((*lab).changeLeases, "grant and revoke leases") }},
 		option{2, !p.alarm, func() {
 			physical := p.oneIn(2)
 			p.add(func(l *lab) { l.compact(physical) }, "compact (physical: %v)", physical)
 		}},
 		option{1, true, func() {
-			name := p.where(isVoter)[0].name
+			name := p.where(isRunningVoter)[0].name
 			p.add(func(l *lab) { l.defragment(name) }, "defragment %s", name)
 		}},
 		option{1, !p.alarm, func() { p.alarm = true; p.add((*lab).raiseAlarm, "raise NOSPACE") }},
 		option{9, p.alarm, func() { p.alarm = false; p.add((*lab).disarm, "disarm NOSPACE") }},
-		option{2, !p.auth && p.canAddUsers(), func() { p.auth = true; p.add((*lab).enableAuth, "enable authentication") }},
+		option{2, !p.auth, func() { p.auth = true; p.add((*lab).enableAuth, "enable authentication") }},
 		option{1, p.auth, func() { p.auth = false; p.add((*lab).disableAuth, "disable authentication") }},
 	)
 }
 
-// canAddUsers is false while chorad must assume etcd 3.4, and no voter runs etcd.
-func (p *planner) canAddUsers() bool {
-	return p.etcd.program != etcd34 || p.count(runsEtcd)+p.count(isAbsent) == 0 ||
-		p.count(func(m *plannedMember) bool { return isVoter(m) && runsEtcd(m) }) > 0
+func (p *planner) changeUsers() {
+	p.add((*lab).changeUsers, "change users and roles")
+	if p.etcd.program == etcd34 && !p.migrated && p.count(runsEtcd) == 0 && p.count(isAbsent) > 0 {
+		p.amend(func(*lab) {}, ", while only an absent member keeps the version at 3.4")
+	}
 }
 
 // serve lets time pass, which for a cluster is writes.
@@ -60,133 +62,67 @@ func (p *planner) serve() {
 }
 
 func (p *planner) restart() {
-	signal := p.stopSignal()
 	if p.oneIn(3) {
+		signal := p.stopSignal()
 		p.add(func(l *lab) { l.restartAll(signal) }, "%v and restart all members", signal)
 		return
 	}
-	m := p.where(isStarted)[0]
-	p.switchTo(m, m.setup)
+	m := p.where(isRunning)[0]
+	p.restartWith(m, m.setup, p.shortOutage())
 }
 
-// switchTo restarts a member with the setup, while the others take writes.
+// switchTo gives a member another program.
 func (p *planner) switchTo(m *plannedMember, s setup) {
-	signal := p.stopSignal()
+	p.restartWith(m, p.withinLimits(s), p.anyOutage(m, 6))
+}
+
+// restartWith restarts a member with the setup, while the others take writes.
+func (p *planner) restartWith(m *plannedMember, s setup, o outage) {
+	down := p.describe(m, o)
 	m.setup = s
 	if s.program == chorad && p.oneIn(5) {
 		delay := time.Duration(p.IntN(60)) * time.Millisecond
-		p.add(func(l *lab) { l.restartTwice(m.name, signal, s, delay) },
-			"%v %s, start it with %v, kill it after %v, and start it again", signal, m.name, s, delay)
+		p.add(func(l *lab) { l.restartTwice(m.name, o, s, delay) }, "%s, start it with %v, kill it after %v, and start it again", down, s, delay)
 		return
 	}
-	p.add(func(l *lab) { l.restart(m.name, signal, s) }, "%v %s, and start it with %v", signal, m.name, s)
+	p.add(func(l *lab) { l.restart(m.name, o, s) }, "%s, and start it with %v", down, s)
 }
 
 func (p *planner) churn() {
+	p.cost += p.etcd.retainedEntries() / entriesPerStep
 	p.add((*lab).churn, "append entries until every member has released the start of its log")
 }
 
-// canLag returns the members that the quorum does not need.
-func (p *planner) canLag() []*plannedMember {
-	spare := p.count(isVoter) >= 3
-	return p.where(func(m *plannedMember) bool { return m.role == learner || m.role == voter && spare })
+func (p *planner) catchUp() {
+	m := p.dispensable()[0]
+	p.restartWith(m, m.setup, p.longOutage(m))
 }
 
-// catchUp makes a member need a snapshot, if possible from a leader of the other kind.
-func (p *planner) catchUp(m *plannedMember) {
-	senders := p.where(func(o *plannedMember) bool { return o != m && isVoter(o) })
+func (p *planner) shortOutage() outage { return outage{signal: p.stopSignal()} }
+
+// longOutage makes a member need a snapshot, if possible from a leader of the other kind.
+func (p *planner) longOutage(m *plannedMember) outage {
+	senders := p.where(func(o *plannedMember) bool { return o != m && isRunningVoter(o) })
 	sender := senders[max(0, slices.IndexFunc(senders, func(o *plannedMember) bool { return runsEtcd(o) != runsEtcd(m) }))]
 	if sender.snapshotCount == 0 {
-		p.switchTo(sender, setup{sender.program, 40, sender.maxLearners})
+		p.restartWith(sender, setup{sender.program, 40, sender.maxLearners}, p.shortOutage())
 	}
-	signal := p.stopSignal()
-	p.add(func(l *lab) { l.catchUp(m.name, signal, sender.name) },
-		"%v %s (%v), and let it catch up by a snapshot from %s (%v)", signal, m.name, m.program, sender.name, sender.program)
+	p.cost += sender.retainedEntries() / entriesPerStep
+	return outage{p.stopSignal(), sender.name}
 }
 
-func (p *planner) changeMembers(s setup) {
-	voters, learners := p.count(isVoter), p.count(isLearner)
-	p.choose(
-		option{2, voters < maxVoters, func() { p.grow(s) }},
-		option{2, learners < p.etcd.maxLearners, func() { p.addLearner() }},
-		option{2, p.count(isAbsent) > 0, func() { p.join(p.where(isAbsent)[0], s) }},
-		option{1, learners > 0, func() { p.remove(p.where(isLearner)[0]) }},
-		option{2, voters > 1, func() { p.remove(p.where(isVoter)[0]) }},
-		option{2, true, p.changePeerURL},
-		option{3, true, p.refusedChange},
-	)
-}
-
-// grow adds a voter, usually through a learner.
-func (p *planner) grow(s setup) {
-	if p.oneIn(5) {
-		name := p.newMember(voter, s).name
-		p.add(func(l *lab) { l.addMember(name, false); l.join(name, s) }, "add %s as a voter, and start it with %v", name, s)
-		return
+// anyOutage is long in one of n cases, if the quorum does not need the member.
+func (p *planner) anyOutage(m *plannedMember, n int) outage {
+	if slices.Contains(p.dispensable(), m) && p.oneIn(n) {
+		return p.longOutage(m)
 	}
-	if p.count(isLearner) == 0 {
-		p.addLearner()
+	return p.shortOutage()
+}
+
+func (p *planner) describe(m *plannedMember, o outage) string {
+	text := fmt.Sprintf("%v %s (%v)", o.signal, m.name, m.program)
+	if i := slices.Index(names(p.members), o.sender); i >= 0 {
+		text += fmt.Sprintf(", write until it needs a snapshot from %s (%v)", o.sender, p.members[i].program)
 	}
-	m := p.where(isLearner)[0]
-	if isAbsent(m) {
-		p.join(m, s)
-	}
-	if p.oneIn(3) {
-		pick(p, p.quietEvent, p.refusedChange)()
-	}
-	m.role = voter
-	p.add(func(l *lab) { l.promote(m.name) }, "promote %s", m.name)
-}
-
-func (p *planner) addLearner() {
-	name := p.newMember(absentLearner, setup{}).name
-	p.add(func(l *lab) { l.addMember(name, true) }, "add %s as a learner", name)
-}
-
-func (p *planner) join(m *plannedMember, s setup) {
-	m.role, m.setup = learner, s
-	p.add(func(l *lab) { l.join(m.name, s) }, "start %s with %v", m.name, s)
-}
-
-func (p *planner) remove(m *plannedMember) {
-	p.members = slices.DeleteFunc(p.members, func(o *plannedMember) bool { return o == m })
-	p.add(func(l *lab) { l.remove(m.name) }, "remove %s", m.name)
-}
-
-// removeAbsent lets the cluster version rise, which needs a response from every member.
-func (p *planner) removeAbsent() {
-	for _, m := range p.where(isAbsent) {
-		p.remove(m)
-	}
-}
-
-func (p *planner) changePeerURL() {
-	m := pick(p, p.members...)
-	buggy := p.count(func(o *plannedMember) bool { return runsEtcd(o) && o.updatePromotes }) > 0
-	if isLearner(m) && buggy {
-		// etcd now disagrees with itself, and can never promote the learner. The entry stays in the WAL.
-		p.members = slices.DeleteFunc(p.members, func(o *plannedMember) bool { return o == m })
-		p.add(func(l *lab) { l.updatePeerURL(m.name); l.remove(m.name) }, "change the peer URL of the learner %s, and remove it", m.name)
-		return
-	}
-	p.add(func(l *lab) { l.move(m.name) }, "change the peer URL of %s", m.name)
-}
-
-// refusedChange plans a change that is committed, and that each member refuses when it applies it.
-func (p *planner) refusedChange() {
-	next, two := p.nextName(), names(p.where(func(*plannedMember) bool { return true }))
-	p.choose(
-		option{6, p.count(isLearner) == p.etcd.maxLearners, func() {
-			p.add(func(l *lab) { l.refuseLearner(next) }, "ask to add %s as one learner too many", next)
-		}},
-		option{1, true, func() {
-			asLearner := p.oneIn(2)
-			p.add(func(l *lab) { l.refuseAdd(two[0], asLearner) }, "ask to add a member with the peer URL of %s (learner: %v)", two[0], asLearner)
-		}},
-		option{1, len(two) > 1 && p.etcd.program != etcd37, func() {
-			p.refusedUpdate = true
-			p.add(func(l *lab) { l.refuseUpdate(two[0], two[1]) }, "ask to give %s the peer URL of %s", two[0], two[1])
-		}},
-		option{1, true, func() { p.add((*lab).refuseRemoval, "ask to remove a removed or unknown member") }},
-	)
+	return text
 }

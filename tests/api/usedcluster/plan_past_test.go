@@ -6,17 +6,20 @@ import "slices"
 
 func (p *planner) past() {
 	p.etcd = setup{snapshotCount: pick(p, 0, 0, 10, 10, 40, 150), maxLearners: 1}
-	p.useEtcd(pick(p, etcd34, etcd34, etcd34, etcd350, etcd3516, etcd3516, etcd3516, etcd35, etcd36, etcd37))
+	p.useEtcd(pick(p, etcd34, etcd34, etcd34, etcd350, etcd3516, etcd3516, etcd3516, etcd35, etcd36, etcd36, etcd37, etcd37))
 	// The flag exists since 3.6, and never changes later: etcd applies it to old entries too, so a
 	// new member with a higher limit would add a learner that the others have refused.
 	if p.etcd.minor >= 6 {
-		p.etcd.maxLearners = pick(p, 1, 2)
+		p.etcd.maxLearners = pick(p, 1, 2, 2, highestLimit)
 	}
+	p.unequalLimits = p.etcd.maxLearners > 1 || p.oneIn(2)
 	for range pick(p, 1, 1, 3) {
-		p.newMember(voter, p.etcd)
+		p.newMember(p.etcd)
 	}
 	founders, etcd := names(p.members), p.etcd
-	p.add(func(l *lab) { l.found(founders, etcd) }, "found a cluster of %v with %v", founders, etcd)
+	s := site{pick(p, plainClients, plainClients, passwordClients, certificateClients), pick(p, plainPeers, certificatePeers),
+		pick(p, walsInside, walsInside, walsSeparate, walsMixed)}
+	p.add(func(l *lab) { l.build(s); l.found(founders, etcd) }, "found a cluster of %v with %v; %s; %s; %s", founders, etcd, s.clients, s.peers, s.wals)
 	p.changeData()
 
 	size := pick(p, 1, 1, 2, 3, 3, 3)
@@ -42,6 +45,7 @@ func (p *planner) canUpgrade() bool {
 }
 
 func (p *planner) upgrade() {
+	p.endAbsences(p.etcd)
 	next := pick(p, upgrades[p.etcd.program]...)
 	if next == etcd37 && p.v2Entries {
 		p.churn()
@@ -51,25 +55,25 @@ func (p *planner) upgrade() {
 		next = etcd3516
 	}
 	p.useEtcd(next)
-	p.removeAbsent()
-	for _, m := range p.where(isStarted) {
+	for _, m := range p.members {
 		m.setup = p.etcd
 	}
-	order, etcd := names(p.where(isStarted)), p.etcd
+	order, etcd := names(p.where(isRunning)), p.etcd
 	p.add(func(l *lab) { l.upgrade(order, etcd) }, "upgrade %v to %v", order, etcd)
 }
 
 // restore replaces the cluster by one from a snapshot. It reuses the hosts of some voters.
 func (p *planner) restore(tool *program, s setup) {
-	size, voters := pick(p, 1, 3), p.where(isVoter)
+	size, voters := pick(p, 1, 3), p.where(isRunningVoter)
 	source := voters[0].name
 	p.members = voters[:min(size, p.IntN(len(voters)+1))]
 	for len(p.members) < size {
-		p.newMember(voter, s)
+		p.newMember(s)
 	}
 	for _, m := range p.members {
 		m.setup = s
 	}
+	p.etcdRefusedLearner = false
 	p.zombies = p.zombies || tool == etcd34
 	hosts := names(p.members)
 	p.add(func(l *lab) { l.restore(source, hosts, tool, s) },
@@ -77,7 +81,7 @@ func (p *planner) restore(tool *program, s setup) {
 }
 
 func (p *planner) forceNewCluster() {
-	survivor, signal := p.where(isVoter)[0], p.stopSignal()
+	survivor, signal := p.where(isRunningVoter)[0], p.stopSignal()
 	p.members = slices.DeleteFunc(p.members, func(m *plannedMember) bool { return m != survivor })
 	p.add(func(l *lab) { l.forceNewCluster(survivor.name, signal) },
 		"%v all members, and start %s with --force-new-cluster", signal, survivor.name)

@@ -4,7 +4,7 @@ package usedcluster
 
 func (p *planner) routes() {
 	for range pick(p, 0, 0, 1, 1, 2) {
-		p.choose(option{1, true, p.tryAndRollBack}, option{1, p.canUndo(), p.tryAndUndo})
+		p.choose(option{1, true, p.tryAndRollBack}, option{2, p.canUndo(), p.tryAndUndo})
 		p.serve()
 		p.events(1, p.etcd)
 	}
@@ -16,6 +16,7 @@ func (p *planner) routes() {
 	if p.oneIn(2) {
 		return
 	}
+	p.endAbsences(p.choradSetup())
 	pick(p, p.exportTo37, p.snapshotTo35)()
 	p.events(1, p.etcd)
 	if p.oneIn(2) {
@@ -31,12 +32,23 @@ func (p *planner) events(average int, s setup) {
 }
 
 func (p *planner) migrate() {
+	if p.oneIn(2) {
+		p.loseMember()
+	}
+	inPlace := func() { p.replaceEtcd(func(m *plannedMember) { p.switchTo(m, p.choradSetup()) }) }
 	p.choose(
-		option{3, true, func() { p.replaceEtcd(func(m *plannedMember) { p.switchTo(m, p.choradSetup()) }) }},
+		option{3, true, inPlace},
 		option{3, true, func() { p.replaceEtcd(p.moveToNewHost) }},
 		option{1, true, func() { p.restore(pick(p, chorad, chorad, p.etcd.program), p.choradSetup()) }},
 	)
-	p.removeAbsent()
+	// An absent member keeps the cluster at etcd's version. It may return as etcd, and then switches too.
+	for p.count(isAbsent) > 0 {
+		pick(p, p.changeUsers, p.changeUsers, p.changeData)()
+		p.events(1, p.choradSetup())
+		p.endAbsences(p.choradSetup())
+		inPlace()
+	}
+	p.migrated = true
 	p.add(func(l *lab) { l.awaitVersion(chorad.minor) }, "wait for cluster version 3.7")
 }
 
@@ -45,10 +57,12 @@ func (p *planner) replaceEtcd(replace func(*plannedMember)) {
 	for p.count(runsEtcd) > 0 {
 		replace(p.where(runsEtcd)[0])
 		if p.count(runsEtcd) > 0 {
+			strict, lenient := p.strictAndLenient()
 			p.choose(
 				option{2, true, func() {}},
-				option{2, true, func() { p.event(p.choradSetup()) }},
-				option{1, len(p.canLag()) > 0, func() { p.catchUp(p.canLag()[0]) }},
+				option{8, strict != nil && hasEtcd(lenient), func() { p.outgrowLimit(strict, lenient, p.choradSetup()) }},
+				option{3, true, func() { p.event(p.choradSetup()) }},
+				option{1, len(p.dispensable()) > 0, p.catchUp},
 			)
 		}
 	}
@@ -64,9 +78,9 @@ func (p *planner) moveToNewHost(old *plannedMember) {
 // tryAndRollBack backs up stopped members, tries chorad on them, and puts the backups over their
 // directories. A rollback of the whole cluster abandons the writes of the trial.
 func (p *planner) tryAndRollBack() {
-	saved := p.where(isStarted)
+	saved := p.where(isRunning)
 	tried := saved[:1+p.IntN(len(saved))]
-	whole := p.count(isVoter) == 1 || !p.oneIn(3)
+	whole := p.count(isRunningVoter) == 1 || !p.oneIn(3)
 	if !whole {
 		saved, tried = saved[:1], saved[:1]
 	}
@@ -96,21 +110,22 @@ func (p *planner) tryAndRollBack() {
 }
 
 // canUndo reports whether one member can run chorad without raising the cluster version.
-func (p *planner) canUndo() bool { return p.etcd.minor == chorad.minor || p.count(isStarted) > 1 }
+func (p *planner) canUndo() bool { return p.etcd.minor == chorad.minor || p.count(isRunning) > 1 }
 
 func (p *planner) tryAndUndo() {
-	tried := p.where(isStarted)
+	tried := p.where(isRunning)
 	if p.etcd.minor < chorad.minor {
 		tried = tried[1:]
 	}
 	tried = tried[:1+p.IntN(len(tried))]
-	s := p.choradSetup()
-	// etcd 3.7 can return only until chorad's first snapshot record.
-	if p.etcd.minor == chorad.minor {
+	// A learner may have to be added again.
+	s := p.forJoining(p.choradSetup())
+	// etcd 3.7 can start on the directory only until chorad's first snapshot record.
+	if p.etcd.minor == chorad.minor && !p.oneIn(3) {
 		s.snapshotCount = 0
 	}
 	for _, m := range tried {
-		p.switchTo(m, s)
+		p.restartWith(m, s, p.anyOutage(m, 2))
 	}
 	for range p.IntN(3) {
 		p.quietEvent()
@@ -120,9 +135,9 @@ func (p *planner) tryAndUndo() {
 		p.add(func(l *lab) { l.awaitFrozen(tried[0].name) }, "wait until %s has renamed db to db.frozen", tried[0].name)
 	}
 	for _, m := range tried {
-		signal, etcd := p.stopSignal(), p.etcd
+		o, etcd := p.anyOutage(m, 6), p.etcd
+		p.add(func(l *lab) { l.endTrial(m.name, o, etcd) }, "%s, undo the import, and start %v", p.describe(m, o), etcd)
 		m.setup = etcd
-		p.add(func(l *lab) { l.undoImport(m.name, signal, etcd) }, "%v %s, undo the import, and start %v", signal, m.name, etcd)
 	}
 }
 
@@ -130,9 +145,9 @@ func (p *planner) tryAndUndo() {
 // removed, the migration must work.
 func (p *planner) disputeLearner() {
 	if p.count(isLearner) == 0 {
-		p.addLearner()
+		p.addLearner(p.accepting()[0])
 	}
-	disputed, m, s := p.where(isLearner)[0], p.where(isVoter)[0], p.choradSetup()
+	disputed, m, s := p.where(isLearner)[0], p.where(isRunningVoter)[0], p.choradSetup()
 	p.add(func(l *lab) { l.host(disputed.name).disputed = true; l.move(disputed.name) },
 		"change the peer URL of the learner %s, which etcd then lists as a voter", disputed.name)
 	if p.etcd.snapshotCount != 0 && p.oneIn(2) {
@@ -145,10 +160,12 @@ func (p *planner) disputeLearner() {
 
 func (p *planner) exportTo37() {
 	p.useEtcd(etcd37)
-	for _, m := range p.where(isStarted) {
-		signal, etcd := p.stopSignal(), p.etcd
+	// An export has none of the earlier entries. etcd does not start with more learners than its limit.
+	p.etcd.maxLearners, p.etcdRefusedLearner = max(p.etcd.maxLearners, p.count(isLearner)), false
+	for _, m := range p.where(isRunning) {
+		o, etcd := p.anyOutage(m, 6), p.etcd
+		p.add(func(l *lab) { l.export(m.name, o, etcd) }, "%s, export it, and start %v", p.describe(m, o), etcd)
 		m.setup = etcd
-		p.add(func(l *lab) { l.export(m.name, signal, etcd) }, "%v %s, export it, and start %v", signal, m.name, etcd)
 		if p.oneIn(3) {
 			p.quietEvent()
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 )
 
 type step struct {
@@ -17,22 +18,29 @@ type step struct {
 type plan struct {
 	seed  uint64
 	steps []step
+	cost  int // an estimate of the CPU time, in usual steps
 	// releaseOnly is set if the plan needs etcd 3.5.0, or waits for a minute.
 	releaseOnly bool
 }
 
-type role int
+// entriesPerStep is the number of appended entries that cost about as much CPU time as a usual step.
+const entriesPerStep = 300
+
+type state int
 
 const (
-	voter role = iota
-	learner
-	absentLearner // added, but never started
+	running   state = iota
+	unstarted       // added, but never started
+	dead
 )
 
 type plannedMember struct {
-	name string
-	role role
+	name    string
+	learner bool
+	state   state
 	setup
+	// neededLimit is the lowest --max-learners that accepts the learner, if etcd has proposed it.
+	neededLimit int
 }
 
 type planner struct {
@@ -43,6 +51,12 @@ type planner struct {
 	etcd    setup // of the cluster's etcd members
 	alarm   bool
 	auth    bool
+	// migrated is set while the cluster has only chorad members, and the version 3.7.
+	migrated bool
+	// unequalLimits lets each chorad member draw its own --max-learners.
+	unequalLimits bool
+	// etcdRefusedLearner is set once the log has a learner that exceeded etcd's --max-learners.
+	etcdRefusedLearner bool
 	// zombies is set once etcd 3.4 has restored a snapshot, which keeps the old members in the database.
 	zombies bool
 	// refusedUpdate is set once the log has a refused change of a peer URL. etcd 3.7 applies such
@@ -62,6 +76,22 @@ func newPlan(seed uint64) plan {
 
 func (p *planner) add(run func(*lab), format string, args ...any) {
 	p.steps = append(p.steps, step{fmt.Sprintf(format, args...), run})
+	p.cost++
+}
+
+// amend appends to the last step.
+func (p *planner) amend(more func(*lab), format string, args ...any) {
+	last := &p.steps[len(p.steps)-1]
+	run := last.run
+	*last = step{last.text + fmt.Sprintf(format, args...), func(l *lab) { run(l); more(l) }}
+}
+
+func (p plan) String() string {
+	var text strings.Builder
+	for _, s := range p.steps {
+		text.WriteString(s.text + "\n")
+	}
+	return text.String()
 }
 
 func (p *planner) oneIn(n int) bool { return p.IntN(n) == 0 }
@@ -92,18 +122,23 @@ func (p *planner) where(matches func(*plannedMember) bool) []*plannedMember {
 	return found
 }
 
-func isVoter(m *plannedMember) bool   { return m.role == voter }
-func isLearner(m *plannedMember) bool { return m.role != voter }
-func isAbsent(m *plannedMember) bool  { return m.role == absentLearner }
-func isStarted(m *plannedMember) bool { return !isAbsent(m) }
-func runsEtcd(m *plannedMember) bool  { return isStarted(m) && m.program != chorad }
+func isVoter(m *plannedMember) bool        { return !m.learner }
+func isLearner(m *plannedMember) bool      { return m.learner }
+func isRunning(m *plannedMember) bool      { return m.state == running }
+func isDead(m *plannedMember) bool         { return m.state == dead }
+func isAbsent(m *plannedMember) bool       { return !isRunning(m) }
+func isRunningVoter(m *plannedMember) bool { return isRunning(m) && isVoter(m) }
+func hasChorad(m *plannedMember) bool      { return m.program == chorad }
+func hasEtcd(m *plannedMember) bool        { return m.state != unstarted && !hasChorad(m) }
+func runsEtcd(m *plannedMember) bool       { return isRunning(m) && hasEtcd(m) }
 
 func (p *planner) count(matches func(*plannedMember) bool) int { return len(p.where(matches)) }
 
 func (p *planner) nextName() string { return fmt.Sprint("m", p.named+1) }
 
-func (p *planner) newMember(role role, s setup) *plannedMember {
-	m := &plannedMember{p.nextName(), role, s}
+// newMember returns a running voter.
+func (p *planner) newMember(s setup) *plannedMember {
+	m := &plannedMember{name: p.nextName(), setup: s}
 	p.named++
 	p.members = append(p.members, m)
 	return m
@@ -119,12 +154,18 @@ func names(members []*plannedMember) []string {
 
 // useEtcd makes the program that of the cluster's etcd members.
 func (p *planner) useEtcd(etcd *program) {
-	p.etcd.program = etcd
+	p.etcd.program, p.migrated = etcd, false
 	p.v2Entries = p.v2Entries || etcd.minor < 6
 	p.releaseOnly = p.releaseOnly || etcd == etcd350
 }
 
-// choradSetup has etcd's settings, as the manual says.
-func (p *planner) choradSetup() setup { return setup{chorad, p.etcd.snapshotCount, p.etcd.maxLearners} }
+// choradSetup has etcd's settings, as the manual says, but perhaps another limit on learners.
+func (p *planner) choradSetup() setup {
+	s := setup{chorad, p.etcd.snapshotCount, p.etcd.maxLearners}
+	if p.unequalLimits {
+		s.maxLearners = 1 + p.IntN(highestLimit)
+	}
+	return p.withinLimits(s)
+}
 
 func (p *planner) stopSignal() stopSignal { return pick(p, terminate, kill) }

@@ -98,10 +98,13 @@ func (s setup) flags() []string {
 }
 
 // retainedEntries is the number of entries after which a member has released an earlier one. etcd
-// 3.7 compacts its log every 100 entries.
+// 3.7 compacts its log every 100 entries, and chorad every 256.
 func (s setup) retainedEntries() int {
 	if s.catchupFlag == "" {
 		return 5000 + s.snapshotCount + 10
+	}
+	if s.program == chorad {
+		return shortCatchup + 256 + 2*s.snapshotCount
 	}
 	return shortCatchup + max(s.snapshotCount, 100) + 10
 }

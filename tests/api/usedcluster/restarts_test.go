@@ -27,21 +27,52 @@ func (l *lab) stopUnderWrites(h *host, signal stopSignal) {
 	l.write(via)
 }
 
-func (l *lab) restart(name string, signal stopSignal, s setup) {
-	h := l.host(name)
-	l.stopUnderWrites(h, signal)
-	h.setup = s
-	l.start(h)
+// outage describes how a member stops, and what it misses.
+type outage struct {
+	signal stopSignal
+	// sender is empty, or names the leader, which takes writes until it has released the entries
+	// that the member needs.
+	sender string
 }
 
-// restartTwice interrupts the first startup, and perhaps an import.
-func (l *lab) restartTwice(name string, signal stopSignal, s setup, delay time.Duration) {
+func (l *lab) takeDown(h *host, o outage) {
+	if o.sender == "" {
+		l.stopUnderWrites(h, o.signal)
+		return
+	}
+	l.counts["outages that should end with a snapshot"]++
+	sender := l.host(o.sender)
+	l.lead(sender)
+	l.stopUnderWrites(h, o.signal)
+	l.appendEntries(sender, sender.setup.retainedEntries())
+	l.write(sender)
+	l.lead(sender)
+}
+
+// resume starts a member that has missed entries, and waits until it has them.
+func (l *lab) resume(h *host, s setup) {
+	logged := len(h.Log())
+	h.setup = s
+	l.start(h)
+	l.write(l.anyVoter())
+	l.awaitApplied(h)
+	l.countSnapshot(h, logged, "lagging")
+}
+
+func (l *lab) restart(name string, o outage, s setup) {
 	h := l.host(name)
-	l.stopUnderWrites(h, signal)
+	l.takeDown(h, o)
+	l.resume(h, s)
+}
+
+// restartTwice interrupts the first startup, and perhaps an import or the installation of a snapshot.
+func (l *lab) restartTwice(name string, o outage, s setup, delay time.Duration) {
+	h := l.host(name)
+	l.takeDown(h, o)
 	l.launch(h, s)
 	time.Sleep(delay)
 	l.stop(kill, h)
-	l.start(h)
+	l.resume(h, s)
 }
 
 // tryChorad switches a member whose member table disagrees with Raft's configuration. chorad may
@@ -72,30 +103,18 @@ func (l *lab) restartAll(signal stopSignal) {
 
 func (l *lab) upgrade(order []string, s setup) {
 	for _, name := range order {
-		l.restart(name, terminate, s)
+		l.restart(name, outage{signal: terminate}, s)
 	}
 	l.awaitVersion(s.minor)
 }
 
-// catchUp stops a member until the sender has released the entries that it needs.
-func (l *lab) catchUp(name string, signal stopSignal, senderName string) {
-	h, sender := l.host(name), l.host(senderName)
-	l.lead(sender)
-	l.stopUnderWrites(h, signal)
-	l.write(sender)
-	l.appendEntries(sender, sender.setup.retainedEntries())
-	l.lead(sender)
-	logged := len(h.Log())
-	l.start(h)
-	l.write(sender)
-	l.checkMember(h)
-	l.countSnapshot(h, logged, "lagging")
-}
+// appliedSnapshot is in the log of both servers when they have received a snapshot.
+const appliedSnapshot = `"applying snapshot"`
 
 // countSnapshot counts a snapshot that the member has logged after the offset. The plan cannot
 // force one, because an election may change the sender.
 func (l *lab) countSnapshot(h *host, offset int, state string) {
-	if !strings.Contains(h.Log()[offset:], `"applying snapshot"`) {
+	if !strings.Contains(h.Log()[offset:], appliedSnapshot) {
 		return
 	}
 	kind := func(h *host) string { return strings.Split(h.setup.name, "-")[0] }

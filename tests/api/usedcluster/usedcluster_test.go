@@ -19,7 +19,7 @@ import (
 	"chorad.tests/api/harness"
 )
 
-// plans returns those of $CHORAD_SEEDS, or else the first ones from $CHORAD_SEED that fit the tier.
+// plans returns those of $CHORAD_SEEDS, or else the tier's, from $CHORAD_SEED on.
 func plans(t *testing.T) []plan {
 	var all []plan
 	if text := os.Getenv("CHORAD_SEEDS"); text != "" {
@@ -36,10 +36,12 @@ func plans(t *testing.T) []plan {
 		}
 		return all
 	}
-	for seed := harness.Seed(t); len(all) < harness.Size(6, 200); seed++ {
-		if p := newPlan(seed); harness.Release() || !p.releaseOnly {
-			all = append(all, p)
-		}
+	if !harness.Release() {
+		all, _ = fewPlans(harness.Seed(t))
+		return all
+	}
+	for seed := harness.Seed(t); len(all) < 200; seed++ {
+		all = append(all, newPlan(seed))
 	}
 	return all
 }
