@@ -1,7 +1,7 @@
 /* Searches old segments for the snapshot record of a restore or a recovery. */
-#include "chorad/wal_breaks.h"
-
 #include "replay.h"
+
+#include "chorad/wal_breaks.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -113,8 +113,8 @@ static bool is_foreign_wal(const struct pairing *p)
     if (members == 0 ||
         (p->log != NULL && store_knows(p, p->log->metadata.node_id)))
         return false;
-    return p->is_behind ? !has_both_identities(p)
-                        : !store_knows_first_members(p);
+    return p->log == NULL || p->is_behind ? !has_both_identities(p)
+                                          : !store_knows_first_members(p);
 }
 
 /* ---- rule 2 ---- */
