@@ -54,7 +54,8 @@ export function applications({ users, records }) {
  * @param {{restored?: number, client_cas?: number[]}} [member] as in the session
  * @returns {"none" | "unknown" | "revoked" | "expired" | "untrusted" | "expiring" | "valid"}
  */
-export function certificateState({ certificate, revocation }, now, { restored = 0, client_cas: cas = [] } = {}) {
+export function certificateState({ certificate, revocation }, now, member = {}) {
+  const { restored = 0, client_cas: cas = [] } = member;
   if (!certificate) return "none";
   const { number, from, until, ca } = certificate;
   if (revocation !== undefined && number < revocation) return revocation < restored ? "unknown" : "revoked";
