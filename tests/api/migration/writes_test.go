@@ -13,6 +13,9 @@ import (
 type randomWrites struct {
 	oddEncoder
 	revision int64 // a recent one
+	// A transaction deletes only keys before this one, and puts only the others. etcd can crash
+	// if one transaction does both with a key, also without a chorad member.
+	pivot byte
 }
 
 func oneOf[T any](w *randomWrites, choices ...T) T { return choices[w.IntN(len(choices))] }
@@ -49,10 +52,15 @@ func (w *randomWrites) compare() *pb.Compare {
 
 func (w *randomWrites) operations(depth int) (ops []*pb.RequestOp) {
 	for range w.IntN(3) {
-		op := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: w.put()}}
+		put, del := w.put(), w.delete()
+		put.Key[0], del.Key[0] = max(put.Key[0], w.pivot), min(del.Key[0], w.pivot-1)
+		if del.RangeEnd != nil {
+			del.RangeEnd[0] = w.pivot
+		}
+		op := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}}
 		switch choice := w.IntN(6); {
 		case choice == 0:
-			op.Request = &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: w.delete()}
+			op.Request = &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: del}
 		case choice == 1:
 			op.Request = &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: w.key(), RangeEnd: w.rangeEnd(),
 				Revision: oneOf(w, 0, 0, 0, 0, 1, w.revision, w.revision+1000)}}
@@ -104,6 +112,7 @@ func (w *randomWrites) next() (string, proto.Message) {
 	case choice < 14:
 		return "KV/DeleteRange", w.delete()
 	case choice < 28:
+		w.pivot = oneOf[byte](w, 'b', 'c', 'f')
 		return "KV/Txn", w.txn(0)
 	case choice < 29:
 		return "KV/Compact", &pb.CompactionRequest{Revision: w.revision, Physical: w.sometimes()}
