@@ -28,24 +28,6 @@ static int64_t minor_of(const char *version)
                                                                     : 0;
 }
 
-/* Returns a peer whose last reported minor version is from `from` to before `to`, or 0. The
- * version of a peer that has not been in contact is 0. */
-static uint64_t peer_with_minor(const struct members *members, unsigned from,
-                                unsigned to)
-{
-    const struct remote *remote = &members->remote;
-
-    for (size_t i = 0; remote->peers != NULL && i < remote->peer_ids.count;
-         i++) {
-        unsigned minor =
-            peers_minor_version(remote->peers, remote->peer_ids.ids[i]);
-
-        if (minor >= from && minor < to)
-            return remote->peer_ids.ids[i];
-    }
-    return 0;
-}
-
 /* Returns a member that may run etcd 3.4, or 0. The cluster version stands in for members that
  * have not been in contact. */
 static uint64_t find_etcd34(const struct members *members)
@@ -53,14 +35,14 @@ static uint64_t find_etcd34(const struct members *members)
     int64_t minor = cluster_minor_version(members->domain->cluster);
     bool is_old = minor > 0 && minor < MINOR_CAPABLE;
 
-    return peer_with_minor(members, is_old ? 0 : 1, MINOR_CAPABLE);
+    return members_peer_with_minor(members, is_old ? 0 : 1, MINOR_CAPABLE);
 }
 
 bool members_versions_known(const struct members *members)
 {
     return cluster_minor_version(members->domain->cluster) >= MINOR_CAPABLE ||
-           peer_with_minor(members, 1, MINOR_CAPABLE) != 0 ||
-           peer_with_minor(members, 0, 1) == 0;
+           members_peer_with_minor(members, 1, MINOR_CAPABLE) != 0 ||
+           members_peer_with_minor(members, 0, 1) == 0;
 }
 
 static void replace_entry(struct node_request *request, struct shared *entry)

@@ -20,6 +20,10 @@ int members_check_for_older_etcd(const struct members *members,
 /* ---- peers.c ---- */
 
 void members_forget_peer(struct members *members, uint64_t id);
+/* Returns a peer whose last reported minor version is from `from` to before `to`, or 0. The
+ * version of a peer that has not been in contact is 0. */
+uint64_t members_peer_with_minor(const struct members *members, unsigned from,
+                                 unsigned to);
 
 /* ---- metrics.c ---- */
 

@@ -145,12 +145,21 @@ static int refusal_of(const struct domain *domain, const struct auth_who *who,
     return err < 0 && !every_release_refuses(domain, who, kind, req) ? err : 0;
 }
 
+/* A new cluster has no version until all members have reported theirs. */
+static bool may_have_older_etcd(const struct members *members)
+{
+    int64_t minor = cluster_minor_version(members->domain->cluster);
+
+    return minor > 0 ? minor < MINOR_STRICT
+                     : members_peer_with_minor(members, 1, MINOR_STRICT) != 0;
+}
+
 /* Spares the other requests their decoding on the main loop. */
-static bool may_be_refused(const struct domain *domain, uint32_t kind)
+static bool may_be_refused(const struct members *members, uint32_t kind)
 {
     return (kind == REQUEST_TXN || kind == REQUEST_ROLE_GRANT_PERMISSION ||
-            kind == REQUEST_ALARM || has_alarm(domain)) &&
-           cluster_minor_version(domain->cluster) < MINOR_STRICT;
+            kind == REQUEST_ALARM || has_alarm(members->domain)) &&
+           may_have_older_etcd(members);
 }
 
 int members_check_for_older_etcd(const struct members *members,
@@ -161,7 +170,7 @@ int members_check_for_older_etcd(const struct members *members,
     void *req;
     int err;
 
-    if (!may_be_refused(members->domain, request->kind))
+    if (!may_be_refused(members, request->kind))
         return 0;
     members_read_proposer(request, &who);
     req = request_unpack(request_type_of(request->kind), request->payload,

@@ -132,3 +132,19 @@ void members_connect(struct members *members, struct peers_config *config,
         standing_await_own_url(members->standing);
     }
 }
+
+uint64_t members_peer_with_minor(const struct members *members, unsigned from,
+                                 unsigned to)
+{
+    const struct remote *remote = &members->remote;
+
+    for (size_t i = 0; remote->peers != NULL && i < remote->peer_ids.count;
+         i++) {
+        unsigned minor =
+            peers_minor_version(remote->peers, remote->peer_ids.ids[i]);
+
+        if (minor >= from && minor < to)
+            return remote->peer_ids.ids[i];
+    }
+    return 0;
+}

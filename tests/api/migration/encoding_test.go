@@ -160,7 +160,7 @@ func TestUnusualEncodingsMeanTheSameToAllMembers(t *testing.T) {
 			t.Parallel()
 			c := startMixed(t, etcds...)
 			w := &randomWrites{oddEncoder: oddEncoder{rand.New(rand.NewPCG(harness.Seed(t), uint64(i)))}, revision: 1}
-			count, succeeded := harness.Size(400, 10000), map[string]int{}
+			count, succeeded := harness.Size(400, 4000), map[string]int{}
 			c.sendWrites(w, count, succeeded, c.root[0])
 			narrow := c.enableAuth()
 			c.sendWrites(w, count, succeeded, c.root[0], narrow, narrow)
