@@ -54,6 +54,13 @@ int restore_founder(const struct site *site, struct new_host *new,
     err =
         restore_take_wal_dir(&r, env_list_get(&new->settings, "wal-dir"), msg);
     if (err == 0)
+        err = restore_prepare_dirs(&r, msg);
+    if (err == 0)
+        err = site_enter(site, msg);
+    if (err == 0)
+        err = restore_check_layout(&r, msg);
+    site_leave();
+    if (err == 0)
         err = restore_build(&r, options->cluster.from, msg);
     env_list_close(&settings);
     /* --timeout does not count the time that the source takes to read. */

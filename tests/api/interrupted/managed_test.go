@@ -182,7 +182,7 @@ func TestClusterInitFrom(t *testing.T) {
 		harness.Must(t, os.Mkdir(h.Dir, 0o755))
 		// The service does not start a member that has no settings.
 		h.member.SetArgs("-c", h.Command)
-		d := &drill{dirs: []string{h.Dir}, member: h.member, want: want,
+		d := &drill{dirs: []string{h.Dir}, member: h.member, want: want, alwaysSync: "before-restore",
 			run: func(env []string) harness.Result { return h.try(env, args...) }}
 		d.sweep(t)
 	})

@@ -32,6 +32,8 @@ type drill struct {
 	// wayOut is what the operator does if the repeated command and the member both refuse. If it
 	// is nil, they must not.
 	wayOut func() harness.Result
+	// CI also tries every sync of a path with this text, unless it is empty.
+	alwaysSync string
 }
 
 // A killPoint is the nth call of one kind.
@@ -71,7 +73,8 @@ func (d *drill) killAndRepeat(t *testing.T, library string, point killPoint) boo
 	t.Helper()
 	first := d.run([]string{"LD_PRELOAD=" + library, "FAULTIO_OP=" + point.op,
 		fmt.Sprint("FAULTIO_NTH=", point.nth), "FAULTIO_KILL=1"})
-	if first.Code > 0 {
+	// A child process that checks the settings counts its own calls, and can be the one that is killed.
+	if first.Code > 0 && !strings.Contains(first.Stderr, "has crashed") {
 		t.Fatalf("%v: the command failed before the kill:\n%s%s", point, first.Stdout, first.Stderr)
 	}
 	allowed := []string{d.want}
@@ -98,7 +101,7 @@ func (d *drill) killAndRepeat(t *testing.T, library string, point killPoint) boo
 		t.Errorf("%v: want %q\nafter the reboot: %v\nthe repeated command, with status %d:\n%s%s\nthen: %v",
 			point, d.want, rebooted, repeated.Code, repeated.Stdout, repeated.Stderr, final)
 	}
-	return first.Code < 0
+	return first.Code != 0
 }
 
 // sweep tries every rename, and a sample of the syncs or, in the release tier, all of them.
@@ -124,7 +127,12 @@ func (d *drill) sweep(t *testing.T) {
 	fromStart(func() { syncs = d.listCalls(t, library, "fsync") })
 	random := rand.New(rand.NewPCG(harness.Seed(t), uint64(len(t.Name()))))
 	random.Shuffle(len(syncs), func(i, j int) { syncs[i], syncs[j] = syncs[j], syncs[i] })
-	points := slices.Concat(renames, syncs[:harness.Size(min(sampledSyncs, len(syncs)), len(syncs))])
+	points := slices.Clone(renames)
+	for i, sync := range syncs {
+		if i < harness.Size(sampledSyncs, len(syncs)) || (d.alwaysSync != "" && strings.Contains(sync.path, d.alwaysSync)) {
+			points = append(points, sync)
+		}
+	}
 	killed := 0
 	for _, point := range points {
 		fromStart(func() {
