@@ -78,6 +78,9 @@ func TestManualFormats(t *testing.T) {
 			if !plainName.MatchString(name) {
 				continue // a number, a parent directory or a pattern for fnmatch
 			}
+			if strings.HasSuffix(name, "-") {
+				name += "TIME"
+			}
 			if !regexp.MustCompile("[`/]" + regexp.QuoteMeta(name) + "[`/]").MatchString(listed) {
 				t.Errorf("docs/reference/formats.md does not list %s (from %s)", name, match[0])
 			}
