@@ -130,8 +130,8 @@ enum data_part {
 struct data_layout {
     const char *data_dir; /* borrowed */
     bool is_pinned[DATA_PARTS];
-    bool
-        is_split; /* a part is pinned, or is also the --wal-dir: no directory may move */
+    /* No directory may move, because a part is pinned or is also the --wal-dir. */
+    bool is_split;
 };
 
 /* Decides what the parts are. Fails with ERR_NOTFOUND if the data directory, a part or
