@@ -116,12 +116,16 @@ func (l *lab) rollBack(signal stopSignal, wholeCluster bool) {
 
 func database(h *host) string { return filepath.Join(h.DataDir, "member/snap/db") }
 
+// awaitFrozen also accepts db.stale, which endTrial checks.
 func (l *lab) awaitFrozen(name string) {
-	time.Sleep(50 * time.Second)
-	l.await("db.frozen", func() error {
-		_, err := os.Stat(database(l.host(name)) + ".frozen")
-		return err
-	})
+	isRenamed := func() bool {
+		_, err := os.Stat(database(l.host(name)))
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	// That is due a minute after the startup.
+	if !harness.Eventually(time.Minute+harness.Patience(), isRenamed) {
+		fail("%v has not renamed etcd's database", l.host(name))
+	}
 }
 
 // endTrial returns a member to etcd. The name of etcd's database must show whether etcd can start on it.
