@@ -112,6 +112,9 @@ void apply_set_term(struct apply *apply, uint64_t term);
 
 /* Returns whether this kind of request always needs the root role. Pure. */
 bool apply_needs_root(uint32_t kind);
+/* Returns the error with which an active alarm refuses a result of request_unpack, or 0. */
+int apply_check_alarms(const struct alarms *alarms, uint32_t kind,
+                       const void *req);
 
 /* An entry to apply, with its options. */
 struct apply_job {

@@ -16,6 +16,8 @@
 #define CLUSTER_STORAGE_VERSION "3.7.0"
 /* The oldest cluster version that chorad joins (source: etcd). */
 #define CLUSTER_MIN_VERSION "3.0.0"
+/* The oldest release whose members chorad supports. */
+#define CLUSTER_OLDEST_ETCD "3.4.0"
 
 /* ---- members as values: pure ---- */
 
@@ -203,12 +205,16 @@ int cluster_check(const struct cluster *cluster,
 void cluster_apply(struct cluster *cluster,
                    const struct cluster_change *change);
 
-/* Notes a change that cluster_check has refused. If it adds a learner, that learner's
+/* Notes a change that cluster_check has refused. If it adds a member, that member's
  * attributes or its promotion add it after all. This is not stored: after a restart, pass the changes
  * again. Those that took effect are ignored. */
 void cluster_note_refusal(struct cluster *cluster,
                           const struct cluster_change *change);
-/* Returns whether the id is that of a member, a removed member or a refused learner. */
+/* Adds an unknown member from the JSON that it has published. ERR_INVALID: that is not the
+ * record of a member with this id and a peer URL. */
+int cluster_add_published(struct cluster *cluster, uint64_t id,
+                          struct bytes record);
+/* Returns whether the id is that of a member, a removed member or a refused one. */
 bool cluster_knows(const struct cluster *cluster, uint64_t id);
 
 /* Stores the name and the NULL-terminated client URLs that a member has published.

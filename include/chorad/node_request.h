@@ -50,6 +50,8 @@ struct node_request {
     struct buf body;  /* the encoded response; `done` must take or close it */
     int64_t revision; /* that its entry has created, or 0 */
     uint64_t etcd34_member; /* the cause of ERR_NOT_CAPABLE */
+    /* It was not proposed, and `err` follows from this member's state, which may lag. */
+    bool refused_by_own_state;
 
     /* Monotonic, for traces and the slow-request log; 0 if it did not happen. */
     uint64_t queued_ns;

@@ -88,6 +88,14 @@ int request_find(const struct raft_entry *entry, struct pb_field *found);
 /* Reads the user and the auth revision from the entry's header. */
 void request_find_who(const struct raft_entry *entry, struct auth_who *who);
 
+/* The member whose attributes an entry sets. */
+struct request_publisher {
+    uint64_t id; /* 0: the entry sets none */
+    struct bytes
+        record; /* its JSON, borrowed; etcd and releases up to 0.4.0 omit it */
+};
+struct request_publisher request_publisher_of(const struct raft_entry *entry);
+
 /* Converts a protobuf-c field. An absent one gets a non-NULL pointer, which comparisons
  * need. */
 static inline struct bytes request_bytes(ProtobufCBinaryData data)
@@ -179,8 +187,6 @@ bool request_txn_is_serializable(const Etcdserverpb__TxnRequest *req);
 uint64_t request_put_cost(const Etcdserverpb__PutRequest *req);
 uint64_t request_txn_cost(const Etcdserverpb__TxnRequest *req);
 #define REQUEST_LEASE_COST 64
-/* Returns whether the NOSPACE alarm refuses a result of request_unpack. */
-bool request_needs_space(uint32_t kind, const void *req);
 
 /* ---- permission checks: any thread, but with a lessor only the loop ---- */
 

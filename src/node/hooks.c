@@ -128,7 +128,7 @@ static bool hook_apply(void *arg, const struct raft_entry *entry,
 {
     struct node *node = arg;
 
-    if (members_stop_if_missing(&node->members, entry))
+    if (!members_know_subject(&node->members, entry))
         return true;
     if (entry->type == RAFT_ENTRY_NORMAL)
         return apply_normal(node, entry, now_ns);

@@ -60,7 +60,7 @@ int member_table_receive(const char *dir, const struct raft_snapshot *snapshot,
 /* Repeats step 2 at startup, for a store that has applied the WAL up to entry `index`.
  * Releases up to 0.3.0 stored the database's table of a snapshot unchecked, so this corrects
  * that table's two bugs: a voter that is listed as a learner, and a member that Raft does not
- * have. Only a missing member is an error. It also lets the table recall the learners that
+ * have. Only a missing member is an error. It also lets the table recall the members that
  * it has refused (cluster_note_refusal). */
 int member_table_check(struct cluster *cluster, const struct wal_contents *log,
                        uint64_t index, struct errmsg *msg);

@@ -75,7 +75,7 @@ void members_propose_addition(struct members *members,
 /* Applies a configuration change entry and completes its pending request. */
 void members_apply(struct members *members, const struct raft_entry *entry);
 /* Follows the applied entry `index`, which has set a member's attributes or the cluster
- * version. Attributes can add a learner; see cluster_note_refusal. */
+ * version. Attributes can add a member; see cluster_note_refusal and missing.c. */
 void members_apply_attributes(struct members *members, uint64_t index);
 /* Updates the flags that other threads read, and the metrics, after a
  * membership change. Calls standing_note_removed if this member was removed. */
@@ -85,10 +85,11 @@ void members_close(struct members *members);
 
 /* ---- missing.c ---- */
 
-/* Call it before each entry is applied. True: the entry shows that this member's list lacks a
- * member, so it must not be applied, and the engine has failed. */
-bool members_stop_if_missing(struct members *members,
-                             const struct raft_entry *entry);
+/* Call it before each entry is applied. If the entry is about a member that this member's list
+ * lacks, it adds that member. False: it cannot, so the entry must not be applied, and the engine
+ * has failed. */
+bool members_know_subject(struct members *members,
+                          const struct raft_entry *entry);
 /* Returns why a received proposal must not reach Raft, or NULL. It would stop every member. */
 const char *members_refuse_proposal(const struct members *members,
                                     const struct raft_message *message);

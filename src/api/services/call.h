@@ -266,6 +266,7 @@ struct call_proposal {
     uint64_t took_ns;          /* set when `done` is called */
     struct node_caller caller; /* only with an audit log */
     struct backlog_wait backlog;
+    bool has_caught_up; /* a read barrier has passed since its first attempt */
     struct loop_task back;
     struct fair_item item;
     struct list in_window; /* empty once it has left the window */

@@ -52,6 +52,9 @@ static void propose_attributes(struct publication *p)
         MEMBERSHIPPB__CLUSTER_MEMBER_ATTR_SET_REQUEST__INIT;
     Membershippb__Attributes attr = MEMBERSHIPPB__ATTRIBUTES__INIT;
     const char *const *urls = maintenance->config->client_urls;
+    const struct cluster_member *self = cluster_find(
+        maintenance->domain->cluster, maintenance->domain->member_id);
+    char *record = self != NULL ? cluster_member_json(self) : NULL;
 
     while (urls != NULL && urls[attr.n_client_urls] != NULL)
         attr.n_client_urls++;
@@ -59,8 +62,10 @@ static void propose_attributes(struct publication *p)
     attr.client_urls = (char **)(uintptr_t)urls;
     req.member_id = maintenance->domain->member_id;
     req.member_attributes = &attr;
+    req.record = record;
     engine_propose_awaited(maintenance->engine, &p->own, REQUEST_MEMBER_ATTR,
                            &req.base, published);
+    free(record);
 }
 
 static void after_publish_barrier(struct node_barrier *barrier)

@@ -28,10 +28,30 @@ static bool is_v2_store_authority(const struct cluster *database,
             cluster_minor_version(v2) < MINOR_OF_DATABASE_AUTHORITY);
 }
 
+/* A cluster has the version 3.0 until all its founders have run. Only etcd 3.4 stores no
+ * configuration, and members that are down may still run it (members/etcd34.c). */
+static int note_etcd34(struct cluster *database, struct errmsg *msg)
+{
+    struct raft_conf_state saved = {0};
+    int err;
+
+    if (cluster_version(database) == NULL ||
+        cluster_minor_version(database) != 0)
+        return 0;
+    err = cluster_load_conf_state(database, &saved, msg);
+    if (err == 0 && saved.voters.count == 0)
+        cluster_set_version(database, CLUSTER_OLDEST_ETCD);
+    raft_conf_state_close(&saved);
+    return err;
+}
+
 int table_resolve(struct cluster *database,
                   const struct table_evidence *evidence, struct errmsg *msg)
 {
+    int err;
+
     if (is_v2_store_authority(database, evidence->v2))
         cluster_adopt(database, evidence->v2);
-    return table_check_exact(database, evidence, msg);
+    err = table_check_exact(database, evidence, msg);
+    return err < 0 ? err : note_etcd34(database, msg);
 }

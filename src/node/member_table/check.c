@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/log.h"
+#include "chorad/request.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -162,20 +163,37 @@ static void correct_seat(struct cluster *cluster, const struct comparison *c,
         cluster_mark_voter(cluster, id);
 }
 
-/* An error changes nothing. */
+static int note_publisher(void *arg, const struct raft_entry *entry,
+                          struct errmsg *msg)
+{
+    uint64_t id = request_publisher_of(entry).id;
+
+    (void)msg;
+    if (id != 0)
+        raft_ids_add(arg, id);
+    return 0;
+}
+
+/* An error changes nothing. A member that the snapshot record lacks may have been added by its
+ * attributes since then. */
 static int correct_seats(struct cluster *cluster,
                          const struct table_evidence *evidence,
-                         struct errmsg *msg)
+                         const struct wal_contents *log, struct errmsg *msg)
 {
     struct comparison c =
         compare_seats(cluster, &evidence->conf, &evidence->changed);
-    int err = 0;
+    struct raft_ids published = {0};
+    struct wal_visit visit = {.entry = note_publisher, .arg = &published};
+    int err = c.differing.count > 0 ? wal_contents_visit(log, &visit, msg) : 0;
 
     for (size_t i = 0; i < c.differing.count && err == 0; i++)
         if (seat_in(&c.table, c.differing.ids[i]) == SEAT_NONE)
             err = report_contradiction(&c, c.differing.ids[i], msg);
     for (size_t i = 0; i < c.differing.count && err == 0; i++)
-        correct_seat(cluster, &c, c.differing.ids[i]);
+        if (seat_in(c.raft, c.differing.ids[i]) != SEAT_NONE ||
+            !raft_ids_has(&published, c.differing.ids[i]))
+            correct_seat(cluster, &c, c.differing.ids[i]);
+    raft_ids_close(&published);
     close_comparison(&c);
     return err;
 }
@@ -189,7 +207,7 @@ int member_table_check(struct cluster *cluster, const struct wal_contents *log,
     int err = table_replay(&evidence, log, index, msg);
 
     if (err == 0 && evidence.conf.voters.count > 0)
-        err = correct_seats(cluster, &evidence, msg);
+        err = correct_seats(cluster, &evidence, log, msg);
     table_evidence_close(&evidence);
     return err;
 }

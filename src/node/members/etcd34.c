@@ -200,6 +200,8 @@ int members_adapt_request(struct members *members, struct node_request *request)
     if (request->conf_change)
         return 0;
     err = members_check_for_older_etcd(members, request);
+    request->refused_by_own_state = err < 0;
+    /* etcd 3.4 applies all kinds with lower numbers as they are. */
     if (err < 0 || request->kind < REQUEST_AUTH_STATUS)
         return err;
     request->etcd34_member = find_etcd34(members);

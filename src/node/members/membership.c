@@ -297,14 +297,16 @@ void members_apply(struct members *members, const struct raft_entry *entry)
         engine_respond(engine, request, err, &nothing);
 }
 
-/* Adds a learner to Raft that the table has gained without a configuration change. */
-static void add_revised_learner(struct members *members,
-                                const struct cluster_member *member)
+/* Adds a member to Raft that the table has gained without a configuration change. */
+static void add_revised_member(struct members *members,
+                               const struct cluster_member *member)
 {
     struct raft_conf_change cc = {
         .v1 = true,
         .change_count = 1,
-        .changes = {{RAFT_CONF_ADD_LEARNER, member->id}}};
+        .changes = {
+            {member->is_learner ? RAFT_CONF_ADD_LEARNER : RAFT_CONF_ADD_NODE,
+             member->id}}};
 
     if (change_raft_conf(members->engine, &cc) < 0)
         return;
@@ -320,9 +322,9 @@ void members_apply_attributes(struct members *members, uint64_t index)
         cluster_members(members->domain->cluster, &n);
 
     for (size_t i = 0; i < n; i++) {
-        if (m[i].is_learner && !raft_ids_has(&conf->learners, m[i].id) &&
+        if (!raft_ids_has(&conf->learners, m[i].id) &&
             !raft_ids_has(&conf->voters, m[i].id)) {
-            add_revised_learner(members, &m[i]);
+            add_revised_member(members, &m[i]);
             members->conf_index = index;
         }
     }

@@ -5,37 +5,18 @@
  *   A grant without a permission                      crash, and again at each restart
  *   An alarm of an unknown type                       crash
  *   A grant whose key range is invalid                store it
- *   Any request during an alarm                       check no permissions
+ *   Any request during an alarm                       check no permissions, and of two alarms
+ *                                                     obey only one
  *   A nested transaction                              check no permissions, and accept its puts
  *                                                     during NOSPACE
  *   A transaction's put with a lease or prev_kv       check no permissions for those two
  *   A transaction's range                             check neither permissions nor the revision
  *
- * A request that every release refuses is proposed. This member may lag, and only the log can tell
- * whether the caller has just been granted a permission. */
+ * This member may lag, so the services repeat a refused request after a read barrier. */
 #include "internal.h"
 
 /* From this cluster version on, every member makes these checks itself. */
 #define MINOR_STRICT 7
-
-/* ---- the checks of apply ---- */
-
-static int check_space(const struct domain *domain, uint32_t kind,
-                       const void *req)
-{
-    return alarms_active(domain->alarms, ALARM_NOSPACE) &&
-                   request_needs_space(kind, req)
-               ? ERR_NO_SPACE
-               : 0;
-}
-
-static int check_caller(const struct domain *domain, const struct auth_who *who,
-                        uint32_t kind, const void *req)
-{
-    return apply_needs_root(kind)
-               ? auth_may_manage(domain->auth, who)
-               : request_permit(domain->auth, domain->lessor, who, kind, req);
-}
 
 static int check_range_revisions(const struct mvcc *mvcc,
                                  Etcdserverpb__RequestOp **ops, size_t n)
@@ -93,56 +74,23 @@ static int check_content(const struct domain *domain, uint32_t kind,
     }
 }
 
-/* ---- the checks of older releases ---- */
+/* Makes the checks in the order of apply. */
+static int refusal_of(const struct domain *domain, const struct auth_who *who,
+                      uint32_t kind, const void *req)
+{
+    int err = apply_needs_root(kind) ? auth_may_manage(domain->auth, who) : 0;
+
+    if (err == 0)
+        err = apply_check_alarms(domain->alarms, kind, req);
+    if (err == 0)
+        err = request_permit(domain->auth, domain->lessor, who, kind, req);
+    return err < 0 ? err : check_content(domain, kind, req);
+}
 
 static bool has_alarm(const struct domain *domain)
 {
     return alarms_active(domain->alarms, ALARM_NOSPACE) ||
            alarms_active(domain->alarms, ALARM_CORRUPT);
-}
-
-static void drop_unchecked_parts(Etcdserverpb__RequestOp **ops, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        if (ops[i]->request_case ==
-            ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-            ops[i]->request_put->lease = 0;
-            ops[i]->request_put->prev_kv = false;
-        } else if (ops[i]->request_case !=
-                   ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
-            ops[i]->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET;
-        }
-    }
-}
-
-/* Changes a transaction. */
-static bool every_release_refuses(const struct domain *domain,
-                                  const struct auth_who *who, uint32_t kind,
-                                  void *req)
-{
-    if (kind == REQUEST_TXN) {
-        Etcdserverpb__TxnRequest *txn = req;
-
-        drop_unchecked_parts(txn->success, txn->n_success);
-        drop_unchecked_parts(txn->failure, txn->n_failure);
-    }
-    return check_space(domain, kind, req) < 0 ||
-           (!has_alarm(domain) && check_caller(domain, who, kind, req) < 0);
-}
-
-/* ---- each proposal ---- */
-
-static int refusal_of(const struct domain *domain, const struct auth_who *who,
-                      uint32_t kind, void *req)
-{
-    int invalid = check_content(domain, kind, req);
-    int err = check_space(domain, kind, req);
-
-    if (err == 0)
-        err = check_caller(domain, who, kind, req);
-    if (invalid < 0)
-        return err < 0 ? err : invalid;
-    return err < 0 && !every_release_refuses(domain, who, kind, req) ? err : 0;
 }
 
 /* A new cluster has no version until all members have reported theirs. */
@@ -167,7 +115,7 @@ int members_check_for_older_etcd(const struct members *members,
 {
     struct arena arena = {0};
     struct auth_who who;
-    void *req;
+    const void *req;
     int err;
 
     if (!may_be_refused(members, request->kind))

@@ -55,17 +55,22 @@ static struct bytes version_in_entry(const struct raft_entry *entry,
 }
 
 /* etcd 3.4 crashes on an unknown request. It ignores a hashed password, and would store an
- * empty one. */
-static bool is_unknown_to_etcd34(const struct pb_field *request)
+ * empty one. An AuthStatus that is meant for it begins with a UserList. */
+static bool is_unknown_to_etcd34(const struct raft_entry *entry,
+                                 const struct pb_field *request)
 {
+    struct pb_reader reader = pb_over(bytes_of(entry->data, entry->len));
     struct request_auth user;
+    struct pb_field first;
 
     if (request->number == REQUEST_USER_ADD ||
         request->number == REQUEST_USER_CHANGE_PASSWORD)
         return request_read_auth(request->number, request->bytes, &user) == 0 &&
                user.hashed.len > 0 && user.password.len == 0;
-    return request->number == REQUEST_AUTH_STATUS ||
-           request->number >= REQUEST_CLUSTER_VERSION;
+    if (request->number == REQUEST_AUTH_STATUS)
+        return pb_next(&reader, &first) != PB_FIELD ||
+               first.number != REQUEST_USER_LIST;
+    return request->number >= REQUEST_CLUSTER_VERSION;
 }
 
 static bool is_above_release(const struct etcd_return *watch, const char *text)
@@ -87,7 +92,7 @@ static bool needs_later_release(const struct etcd_return *watch,
         request_find(entry, &request) < 0)
         return false;
     if (cluster_semver_compare(watch->release, OLDEST_RELEASE) == 0 &&
-        is_unknown_to_etcd34(&request))
+        is_unknown_to_etcd34(entry, &request))
         return true;
     version = version_in_entry(entry, &request);
     if (version.len == 0 || version.len > SNAPSHOT_VERSION_MAX)

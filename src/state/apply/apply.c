@@ -53,14 +53,34 @@ bool apply_within_quota(const struct apply *apply, uint64_t cost)
                apply->config.quota_bytes;
 }
 
-/* This function and request_needs_space reject the same writes as etcd's
- * applierV3Corrupt and applierV3Capped. Otherwise the stores would diverge in a
- * cluster of etcd and chorad members. */
+/* This function and the next reject the same writes as etcd's applierV3Capped
+ * and applierV3Corrupt. Otherwise the stores would diverge in a cluster of etcd
+ * and chorad members. */
+static bool refused_without_space(uint32_t kind, const void *req)
+{
+    return kind == REQUEST_PUT || kind == REQUEST_LEASE_GRANT ||
+           (kind == REQUEST_TXN && request_txn_cost(req) > 0);
+}
+
 static bool refused_when_corrupt(uint32_t kind)
 {
     return kind == REQUEST_PUT || kind == REQUEST_TXN ||
            kind == REQUEST_DELETE_RANGE || kind == REQUEST_COMPACTION ||
            kind == REQUEST_LEASE_GRANT || kind == REQUEST_LEASE_REVOKE;
+}
+
+int apply_check_alarms(const struct alarms *alarms, uint32_t kind,
+                       const void *req)
+{
+    /* Members whose data differs must not diverge further until an operator has
+     * examined them. */
+    if (alarms_active(alarms, ALARM_CORRUPT) && refused_when_corrupt(kind))
+        return ERR_CORRUPT_CLUSTER;
+    /* Deletes and compactions stay allowed, because they free space. */
+    if (alarms_active(alarms, ALARM_NOSPACE) &&
+        refused_without_space(kind, req))
+        return ERR_NO_SPACE;
+    return 0;
 }
 
 static int apply_by_kind(struct apply_context *ctx, uint32_t kind,
@@ -106,18 +126,9 @@ static int apply_if_allowed(struct apply_context *ctx, uint32_t kind,
                             const void *req)
 {
     const struct apply_config *config = &ctx->apply->config;
-    int err = 0;
+    int err = apply_check_alarms(config->alarms, kind, req);
 
-    /* Members whose data differs must not diverge further until an operator has
-     * examined them. */
-    if (alarms_active(config->alarms, ALARM_CORRUPT) &&
-        refused_when_corrupt(kind))
-        return ERR_CORRUPT_CLUSTER;
-    /* Deletes and compactions stay allowed, because they free space. */
-    if (alarms_active(config->alarms, ALARM_NOSPACE) &&
-        request_needs_space(kind, req))
-        return ERR_NO_SPACE;
-    if (ctx->auth_on)
+    if (err == 0 && ctx->auth_on)
         err =
             request_permit(config->auth, config->lessor, &ctx->who, kind, req);
     return err == 0 ? apply_by_kind(ctx, kind, req) : err;

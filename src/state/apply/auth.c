@@ -111,8 +111,8 @@ static struct bytes prefix_of_login(const struct apply_job *job,
     return req->token;
 }
 
-/* etcd 3.4 puts the entry's own index into a simple token, and later releases that of the entry
- * before. A token is valid at an etcd member only if it has the same text there. */
+/* etcd 3.4 and the first releases of 3.5 put the entry's own index into a simple token, and the
+ * others that of the entry before. A token is valid at an etcd member only if it has the same text there. */
 static uint64_t token_index(const struct apply_context *ctx)
 {
     uint64_t index = ctx->job->entry->index;

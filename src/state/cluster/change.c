@@ -182,7 +182,16 @@ static void add_new_member(struct cluster *cluster,
     *member = (struct cluster_member){0};
 }
 
-/* Adds the learner if this member has refused it; see refused.c. */
+static void add_overlooked_member(struct cluster *cluster,
+                                  struct cluster_member *member)
+{
+    log_warn("adding a member that this member refused and the cluster "
+             "accepted; their limits on learners have differed",
+             LOG_HEX("member-id", member->id));
+    add_new_member(cluster, member);
+}
+
+/* Adds the member if this one has refused it; see refused.c. */
 static void revise_refusal(struct cluster *cluster, uint64_t id)
 {
     const struct cluster_member *refused = refused_find(cluster, id);
@@ -190,12 +199,23 @@ static void revise_refusal(struct cluster *cluster, uint64_t id)
 
     if (refused == NULL || members_find(cluster, id) != NULL)
         return;
-    log_warn(
-        "adding a learner that this member refused and the cluster accepted; "
-        "their limits on learners have differed",
-        LOG_HEX("member-id", id));
     member = cluster_member_copy(refused);
-    add_new_member(cluster, &member);
+    add_overlooked_member(cluster, &member);
+}
+
+int cluster_add_published(struct cluster *cluster, uint64_t id,
+                          struct bytes record)
+{
+    struct cluster_member member;
+
+    if (member_from_json(record, &member) < 0)
+        return ERR_INVALID;
+    if (member.id != id || member.peer_urls[0] == NULL) {
+        cluster_member_close(&member);
+        return ERR_INVALID;
+    }
+    add_overlooked_member(cluster, &member);
+    return 0;
 }
 
 static void promote_learner(struct cluster *cluster, uint64_t id)

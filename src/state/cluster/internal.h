@@ -47,7 +47,7 @@ void removed_persist(struct cluster *cluster, uint64_t id, const char *value);
 
 /* ---- refused.c ---- */
 
-/* Returns the refused learner with that id, or NULL. */
+/* Returns the refused member with that id, or NULL. */
 struct cluster_member *refused_find(const struct cluster *cluster, uint64_t id);
 void refused_forget(struct cluster *cluster, uint64_t id);
 

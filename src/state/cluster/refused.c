@@ -1,11 +1,12 @@
-/* Remembers the learners that this member has refused to add.
+/* Remembers the members that this member has refused to add.
  *
  * The Raft log does not record whether a change was accepted. For a learner that etcd or an
  * older release has proposed, that depends on more than the log: on --max-learners at that time,
  * and on whether the etcd release still counted an updated learner as one. But a learner that
  * publishes its attributes has started, and one that is promoted has caught up, so the cluster
  * has accepted it. Either entry therefore adds it after all. A learner that never starts stays
- * unknown here, which changes no quorum. After a restart, only the refusals since the WAL's
+ * unknown here, which changes no quorum. A voter is remembered too, because a learner that only
+ * this member has accepted can hold its URL. After a restart, only the refusals since the WAL's
  * newest snapshot record are known; node/members/missing.c covers the others. */
 #include "internal.h"
 
@@ -35,7 +36,7 @@ void cluster_note_refusal(struct cluster *cluster,
     struct cluster_member *known = refused_find(cluster, change->id);
     struct cluster_member member;
 
-    /* The learner's attributes may still follow its removal. */
+    /* The member's attributes may still follow its removal. */
     if (change->type == CLUSTER_REMOVE && known != NULL) {
         refused_forget(cluster, change->id);
         removed_add(cluster, change->id);
@@ -49,7 +50,9 @@ void cluster_note_refusal(struct cluster *cluster,
         strings_free(known->peer_urls);
         known->peer_urls = strings_copy(member.peer_urls);
     } else if (member.id == change->id && known == NULL &&
-               change->type == CLUSTER_ADD_LEARNER) {
+               change->type != CLUSTER_UPDATE &&
+               change->type != CLUSTER_REMOVE &&
+               !cluster_is_promotion(change)) {
         if (list->n == REFUSED_MAX)
             member_list_drop(list, &list->members[0]);
         list->members =

@@ -364,9 +364,3 @@ uint64_t request_txn_cost(const Etcdserverpb__TxnRequest *req)
      * expensive one. */
     return success > failure ? success : failure;
 }
-
-bool request_needs_space(uint32_t kind, const void *req)
-{
-    return kind == REQUEST_PUT || kind == REQUEST_LEASE_GRANT ||
-           (kind == REQUEST_TXN && request_txn_cost(req) > 0);
-}

@@ -4,11 +4,14 @@
 #include "chorad/request.h"
 
 #include "chorad/base/pb.h"
+#include "chorad/cluster.h"
 #include <string.h>
 
 /* etcdserverpb.InternalRaftRequest and RequestHeader. */
 enum { REQUEST_ID = 1, REQUEST_HEADER = 100 };
 enum { HEADER_ID = 1, HEADER_USER = 2, HEADER_AUTH_REVISION = 3 };
+/* membershippb.ClusterMemberAttrSetRequest. */
+enum { PUBLISHER_ID = 1, PUBLISHER_RECORD = 1000 };
 
 static size_t header_size(const struct request_stamp *stamp)
 {
@@ -120,4 +123,31 @@ void request_find_who(const struct raft_entry *entry, struct auth_who *who)
     while (pb_next(&r, &field) > 0)
         if (field.number == REQUEST_HEADER && field.wire == PB_LEN)
             read_header(field.bytes, who);
+}
+
+struct request_publisher request_publisher_of(const struct raft_entry *entry)
+{
+    struct request_publisher publisher = {0};
+    struct pb_field field;
+    struct pb_reader r;
+
+    if (entry->type != RAFT_ENTRY_NORMAL || entry->len == 0 ||
+        request_find(entry, &field) < 0)
+        return publisher;
+    if (field.number == REQUEST_V2) {
+        struct cluster_v2 v2 =
+            cluster_v2_read(bytes_of(entry->data, entry->len));
+
+        publisher.id = v2.kind == CLUSTER_V2_ATTRIBUTES ? v2.id : 0;
+    }
+    if (field.number != REQUEST_MEMBER_ATTR)
+        return publisher;
+    r = pb_over(field.bytes);
+    while (pb_next(&r, &field) == PB_FIELD) {
+        if (field.number == PUBLISHER_ID && field.wire == PB_VARINT)
+            publisher.id = field.value;
+        if (field.number == PUBLISHER_RECORD && field.wire == PB_LEN)
+            publisher.record = field.bytes;
+    }
+    return publisher;
 }

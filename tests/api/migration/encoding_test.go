@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -210,9 +211,37 @@ func TestRequestsThatOlderEtcdWouldNotRefuse(t *testing.T) {
 	grant.Perm = &authpb.Permission{Key: []byte("b"), RangeEnd: []byte("a")}
 	refused(c.root[0], "Auth/RoleGrantPermission", grant, "invalid auth management")
 
-	ask(c, 0, "Maintenance/Alarm", &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: 7, Alarm: pb.AlarmType_NOSPACE}, &pb.AlarmResponse{})
+	alarm := func(action pb.AlarmRequest_AlarmAction, kind pb.AlarmType) {
+		ask(c, 0, "Maintenance/Alarm", &pb.AlarmRequest{Action: action, MemberID: 7, Alarm: kind}, &pb.AlarmResponse{})
+	}
+	alarm(pb.AlarmRequest_ACTIVATE, pb.AlarmType_NOSPACE)
 	refused(c.root[0], "KV/Txn", &pb.TxnRequest{Success: []*pb.RequestOp{nested}}, "database space exceeded")
 	refused(narrow, "KV/DeleteRange", &pb.DeleteRangeRequest{Key: []byte("z")}, "permission denied")
 	refused(narrow, "Lease/LeaseRevoke", &pb.LeaseRevokeRequest{ID: 1}, "permission denied")
 	refused(narrow, "Auth/UserGrantRole", &pb.AuthUserGrantRoleRequest{User: "narrow", Role: "root"}, "permission denied")
+
+	// etcd 3.4 forgets NOSPACE when another alarm ends.
+	alarm(pb.AlarmRequest_ACTIVATE, pb.AlarmType_CORRUPT)
+	alarm(pb.AlarmRequest_DEACTIVATE, pb.AlarmType_CORRUPT)
+	refused(c.root[0], "KV/Put", &pb.PutRequest{Key: []byte("a")}, "database space exceeded")
+}
+
+// chorad gets the entries late, so it has not applied the revision that the client names.
+func TestLaggingMemberRefusesNoValidTransaction(t *testing.T) {
+	t.Parallel()
+	c := startMixed(t, "etcd-3.6", "etcd-3.6")
+	s := c.Members[0]
+	for range 20 {
+		harness.Must(t, s.Signal(syscall.SIGSTOP))
+		revision := ask(c, 1, "KV/Put", &pb.PutRequest{Key: []byte("a")}, &pb.PutResponse{}).Header.Revision
+		encoded, _ := proto.Marshal(&pb.TxnRequest{Success: []*pb.RequestOp{
+			{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("b")}}},
+			{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("a"), Revision: revision}}}}})
+		result := make(chan error, 1)
+		go func() { result <- c.send(t.Context(), "KV/Txn", encoded) }()
+		harness.Must(t, s.Signal(syscall.SIGCONT))
+		if err := <-result; err != nil && status.Code(err) != codes.Unavailable {
+			t.Fatal(err)
+		}
+	}
 }

@@ -76,6 +76,10 @@ func TestDeadEtcd34MemberGetsThePasswordsLater(t *testing.T) {
 	ctl(t, s, "auth enable")
 	s.Etcdctl("--user=root:second", "auth", "status").Expect(t, 0, "Authentication Status: true")
 
+	if exists(filepath.Join(s.DataDir, "member/snap/db.stale")) {
+		t.Error("etcd's database is named db.stale, although etcd 3.4 can apply these entries")
+	}
+
 	dead.Restart(t)
 	ctl(t, dead, "--user=root:second get any")
 	for _, member := range []*harness.Server{s, dead} {
@@ -120,6 +124,30 @@ func TestUnstartedMemberOfEtcd34Cluster(t *testing.T) {
 	if !walHas(t, s, "while-it-is-listed") || walHas(t, s, "after-its-removal") {
 		t.Error("the WAL must have a password in plaintext exactly while a member may run etcd 3.4")
 	}
+}
+
+// The cluster's version stays 3.0 until all its founders have run.
+func TestDeadEtcd34MemberOfClusterWithoutVersion(t *testing.T) {
+	t.Parallel()
+	etcd := harness.OldTool(t, "etcd-3.4")
+	cluster := harness.NewCluster(t, etcd34Options(), etcd, etcd, "")
+	dead, s, late := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	harness.Must(t, dead.Launch())
+	s.Restart(t)
+	s.AwaitLog(t, "set the initial cluster version")
+	ctl(t, s, "user add root:first")
+	dead.Shutdown(t)
+	s.Shutdown(t)
+
+	// One member learns the version from an import, and the other from the log.
+	s.SetBinary(harness.Chorad(t))
+	harness.Must(t, s.Launch())
+	late.Restart(t)
+	ctl(t, late, "user add late:secret")
+	harness.Must(t, changePassword(t, s, &pb.AuthUserChangePasswordRequest{Name: "root", Password: "second"}))
+	ctl(t, s, "auth enable")
+	dead.Restart(t)
+	ctl(t, dead, "--user=root:second get any")
 }
 
 // A client with several endpoints uses one token at all of them.

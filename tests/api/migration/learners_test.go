@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"chorad.tests/api/harness"
 )
@@ -47,22 +48,65 @@ func TestProposerDecidesAboutALearner(t *testing.T) {
 	requireSameList(t, low, high)
 }
 
-// etcd's entries have no limit, so the member uses its own.
-func TestMemberThatMissesALearnerExits(t *testing.T) {
+// The joiner accepts a learner that the cluster has refused, and whose URL a voter has taken since.
+func TestJoinerWithHigherLimitKeepsAVoter(t *testing.T) {
 	t.Parallel()
 	etcd := harness.Tool(t, "etcd")
-	cluster, high, low := startUnequal(t, etcd)
+	cluster := harness.StartCluster(t, oldOptions(), etcd)
+	first, voter := cluster.Members[0], cluster.Join(etcd)
+	spare, err := addLearner(t, first, "http://127.0.0.1:1")
+	harness.Must(t, err)
+	if _, err = addLearner(t, first, voter.PeerURL); err == nil {
+		t.Fatal("etcd has accepted a second learner")
+	}
+	member(first, "remove", spare).Expect(t, 0, "")
+	// Within the same second, the voter would get the ID of the refused learner.
+	time.Sleep(time.Second)
+	first.Etcdctl("member", "add", voter.Name, "--peer-urls", voter.PeerURL).Expect(t, 0, "")
+	voter.Restart(t)
+
+	s, id := joinAsLearner(t, cluster, "", "--max-learners=2")
+	promote(t, cluster, s, id)
+	if want := fmt.Sprintf(`"peerURLs":[%q],"name":%q`, voter.PeerURL, voter.Name); !strings.Contains(ownList(s), want) {
+		t.Fatalf("chorad's list lacks the voter: %s", ownList(s))
+	}
+}
+
+// overlookLearner returns a learner, not yet started, that etcd has added and that `low` has refused and forgotten.
+// etcd's entries have no limit, so the member uses its own.
+func overlookLearner(t *testing.T, binary string) (cluster *harness.Cluster, low, joiner *harness.Server, id uint64) {
+	etcd := harness.Tool(t, "etcd")
+	cluster, _, low = startUnequal(t, etcd)
 	third, thirdID := joinAsLearner(t, cluster, etcd)
 	promote(t, cluster, third, thirdID)
-	joiner, id := addAsSecondLearner(t, cluster, etcd)
+	joiner, id = addAsSecondLearner(t, cluster, binary)
 	forgetRefusals(t, low)
-
 	// The new member could otherwise take its list from chorad, or never hear of its leader.
 	low.Shutdown(t)
+	return cluster, low, joiner, id
+}
+
+func TestMemberThatMissesAnEtcdLearnerExits(t *testing.T) {
+	t.Parallel()
+	cluster, low, joiner, id := overlookLearner(t, harness.Tool(t, "etcd"))
 	harness.Must(t, joiner.Launch())
 	promote(t, cluster, joiner, id)
 	reason := fmt.Sprintf("member %x is missing from this member's list.*etcdctl member remove", id)
 	requireRefusal(t, low, reason)
 	requireRefusal(t, low, reason)
-	fill(t, high, 0, 1, 1, 10)
+	fill(t, cluster.Members[0], 0, 1, 1, 10)
+}
+
+func TestMemberThatMissesAChoradLearnerAddsIt(t *testing.T) {
+	t.Parallel()
+	cluster, low, joiner, id := overlookLearner(t, "")
+	harness.Must(t, joiner.Launch())
+	joiner.AwaitLog(t, "published local member")
+	// The second startup finds a member that the newest snapshot record lacks.
+	for range 2 {
+		switchTo(t, low, harness.Chorad(t))
+		requireSameList(t, low, cluster.Members[0])
+	}
+	promote(t, cluster, joiner, id)
+	requireSameList(t, low, cluster.Members[0])
 }

@@ -63,6 +63,34 @@ static bool has_written(const struct node_request *request)
                                   request->kind == REQUEST_LEASE_REVOKE));
 }
 
+struct second_attempt {
+    struct call_barrier barrier;
+    struct call_proposal *proposal;
+};
+
+static void attempt_again(struct call_barrier *barrier, int err)
+{
+    struct call_proposal *p =
+        container_of(barrier, struct second_attempt, barrier)->proposal;
+
+    if (err < 0)
+        call_proposal_refuse(p, err);
+    else
+        rpc_await_backlog(p->call, &p->backlog);
+}
+
+/* The client may have seen a state in which its request is valid. */
+static void catch_up_and_repeat(struct call_proposal *p)
+{
+    struct second_attempt *attempt =
+        arena_alloc(&p->call->arena, sizeof(*attempt));
+
+    *attempt = (struct second_attempt){
+        .barrier = {.call = p->call, .then = attempt_again}, .proposal = p};
+    p->has_caught_up = true;
+    call_barrier(&attempt->barrier);
+}
+
 static void proposal_back(struct loop_task *task)
 {
     struct call_proposal *p = container_of(task, struct call_proposal, back);
@@ -72,6 +100,10 @@ static void proposal_back(struct loop_task *task)
     if (was_overtaken_by_auth_change(p)) {
         buf_close(&p->request.body);
         rpc_await_backlog(p->call, &p->backlog);
+        return;
+    }
+    if (request->refused_by_own_state && !p->has_caught_up) {
+        catch_up_and_repeat(p);
         return;
     }
     p->call->is_audited = has_written(request);
@@ -135,6 +167,7 @@ static void check_and_queue(struct backlog_wait *wait)
                                          p->call->method->name};
     }
     p->request.revision = 0;
+    p->request.refused_by_own_state = false;
     p->request.user = auth_name(&who);
     p->request.auth_rev = who.rev;
     proposal_queue_add(p);
@@ -145,6 +178,7 @@ static void start_proposal(struct call_proposal *p, enum request_kind kind,
                            struct query_remainder *rest)
 {
     p->back.run = proposal_back;
+    p->has_caught_up = false;
     p->request.kind = kind;
     p->request.payload = request_plain(kind, payload, &p->call->arena);
     p->request.done = proposal_done;
@@ -189,7 +223,8 @@ static void respond_proposal(struct call_proposal *p)
         access_reply_remainder(call, NULL, &request->body, request->rest);
     } else if (request->err == 0) {
         rpc_reply(call, &request->body);
-    } else if (request->err == ERR_NOT_CAPABLE) {
+    } else if (request->err == ERR_NOT_CAPABLE &&
+               request->kind == REQUEST_USER_CHANGE_PASSWORD) {
         call_fail_for_etcd34(call, request->etcd34_member,
                              "needs the new password in plaintext");
     } else {
