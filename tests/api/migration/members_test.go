@@ -66,6 +66,12 @@ func joinAsLearner(t *testing.T, cluster *harness.Cluster, binary string, args .
 	s.AddArgs(args...)
 	id, err := addLearner(t, cluster.Members[0], s.PeerURL)
 	harness.Must(t, err)
+	// etcd exits if the first member that it asks does not list it yet.
+	for _, other := range cluster.Others(s) {
+		harness.Await(t, "the addition on "+other.Name, func() bool {
+			return !other.Alive() || strings.Contains(ownList(other), s.PeerURL)
+		})
+	}
 	harness.Must(t, s.Launch())
 	return s, id
 }
