@@ -28,6 +28,9 @@ struct replay_config {
     /* An existing directory. The store is built in <dir>/kv, and the base takes space in
      * <dir> meanwhile, as an unlinked file. The caller removes the directory. */
     const char *dir;
+    /* Unless 0, the replay fails with ERR_NOSPC before that disk has less free space. It can
+     * overshoot by its unflushed writes. */
+    uint64_t keep_free_bytes;
     bool durable;      /* sync the store */
     bool check_hashes; /* compare the HashKV values that the leader recorded */
     /* Optional. `step` is a string constant; `done` and `total` have no unit. */
@@ -82,6 +85,8 @@ struct replay_status replay_status(const struct replay *replay);
 /* Returns the replayed state, for mvcc_reader_open. Close the readers before
  * the replay. */
 struct mvcc *replay_mvcc(const struct replay *replay);
+
+struct store *replay_store(const struct replay *replay);
 
 /* Returns the users and roles after the last applied entry, also if replay_run has failed. */
 struct auth *replay_auth(const struct replay *replay);

@@ -19,6 +19,7 @@ struct restore_later {
     /* The users of the latest state that had authentication, with their password hashes. */
     struct env_list passwords;
     uint64_t auth_revision; /* of that state, or 0 */
+    bool is_dry_run;        /* input: the end of a backup is not replayed */
 };
 
 /* What changes in the restored state, besides the membership. */
@@ -91,8 +92,8 @@ int restore_newest_revision(struct store *store, int64_t *out,
 
 /* Appends the revocations and the records of certificates to a list as in credentials.h. */
 void restore_list_records(struct auth *auth, struct buf *list);
-/* Adds the records and the users of a later state. */
-void restore_later_add(struct restore_later *later, struct auth *auth);
+/* Keeps the users of a later state, unless a state after it is known. */
+void restore_later_add_users(struct restore_later *later, struct auth *auth);
 void restore_later_close(struct restore_later *later);
 
 /* Prints the source's revocations, and which later withdrawals may be lost. Call it before any
@@ -105,7 +106,11 @@ int restore_keep_records(struct auth *auth, struct bytes known,
                          bool keeps_certificates, struct buf *added);
 /* Prints one role of `added`. */
 void restore_print_kept(FILE *out, struct bytes role);
-/* Does both for edits->later. The origin then depends on what was added. */
+/* Appends to the list `safe` the records of `known` that `auth` lacks, except the revocations that
+ * could lock out a member or the last administrator. Prints how to repeat each of those. */
+void restore_choose_safe(struct auth *auth, struct bytes known,
+                         struct buf *safe);
+/* Keeps and prints the safe revocations of edits->later. The origin then depends on what was added. */
 int restore_keep_later(struct store *store, struct restore_edits *edits,
                        struct errmsg *msg);
 

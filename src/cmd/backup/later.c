@@ -7,9 +7,16 @@
 #include "cmd/restore.h"
 
 #include "chorad/base/file.h"
+#include "chorad/base/quote.h"
+#include "chorad/credentials.h"
 #include "chorad/data_dir.h"
 
 #include <inttypes.h>
+
+/* A member may be running on the same disk, and exits if that is full. */
+#define KEEP_FREE_BYTES ((uint64_t)256 << 20)
+/* The number of a revocation comes from the clock of the host that ran the command. */
+#define CLOCK_SKEW_MS UINT64_C(3600000)
 
 struct end_reader {
     struct backup_location *location;
@@ -21,6 +28,35 @@ struct end_reader {
     struct errmsg problem; /* the first one */
 };
 
+/* A revocation from the future would also refuse the certificates that are issued from now on,
+ * such as the one that resets an administrator's password. */
+static void add_end_state(const struct end_reader *r, struct auth *auth)
+{
+    struct restore_later *later = r->later;
+    struct buf found = {0};
+    struct revocation revocation;
+    struct bytes rest;
+    struct bytes role;
+
+    restore_list_records(auth, &found);
+    rest = bytes_of(found.data, found.len);
+    while (record_list_next(&rest, &role)) {
+        if (!revocation_parse_role(role, &revocation) ||
+            revocation.number <= r->history->head.time_ms + CLOCK_SKEW_MS) {
+            record_list_add(&later->records, role);
+            continue;
+        }
+        buf_printf(&later->unchecked,
+                   "Warning: a revocation is not taken from the backup's end, "
+                   "because it is dated in the future. If it was intended, "
+                   "run: chorad app revoke ");
+        quote_shell_word(&later->unchecked, revocation.user);
+        buf_printf(&later->unchecked, "\n");
+    }
+    buf_close(&found);
+    restore_later_add_users(later, auth);
+}
+
 static int read_chain_end(struct end_reader *r,
                           const struct backup_chain *chain)
 {
@@ -31,12 +67,13 @@ static int read_chain_end(struct end_reader *r,
     int err = file_make_dirs(r->dir.text, &msg);
 
     config.history = r->history;
+    config.keep_free_bytes = KEEP_FREE_BYTES;
     if (err == 0)
         err = replay_open(&config, chain, &replay, &msg);
     if (err == 0) {
         err =
             replay_run(replay, (struct backup_target){BACKUP_TO_LATEST}, &msg);
-        restore_later_add(r->later, replay_auth(replay));
+        add_end_state(r, replay_auth(replay));
         r->has_state = true;
         r->at = replay_status(replay).at;
     }
@@ -89,7 +126,6 @@ static void note_history_end(const struct end_reader *r)
 {
     struct restore_later *later = r->later;
 
-    buf_append(&later->histories, &r->history->id, sizeof(r->history->id));
     if (r->has_state)
         buf_printf(&later->checked, "%shistory %016" PRIx64 " up to %s",
                    later->checked.len > 0 ? ", and " : "", r->history->id,
@@ -118,6 +154,14 @@ static void read_history(struct end_reader r,
     r.history = history;
     r.at = history->head;
     r.has_state = first_index == UINT64_MAX;
+    buf_append(&r.later->histories, &history->id, sizeof(history->id));
+    if (!r.has_state && r.later->is_dry_run) {
+        buf_printf(&r.later->unchecked,
+                   "A dry run does not read the end of history %016" PRIx64
+                   ". The real run will, and adds its revocations.\n",
+                   history->id);
+        return;
+    }
     if (!r.has_state) {
         (void)fprintf(stderr,
                       "Reading the end of history %016" PRIx64

@@ -8,7 +8,7 @@
  * The data directory, and likewise a WAL directory, can have these entries:
  *
  *   restoring/new/          the new data, built while the old member still runs
- *   before-restore-TIME/    the old data; the member does not start while it is incomplete
+ *   before-restore-TIME/    the old data; restore_aside.c describes its move
  *
  * The file `restored-revision` in the cluster directory outlasts the data. It holds the
  * revision at which this host entered a restored cluster. */
@@ -24,6 +24,8 @@
 #define RESTORE_REVISION "restored-revision"
 #define RESTORE_NEW_DATA "restoring"
 #define RESTORE_NEW_WAL "restoring-wal"
+
+struct restore_later;
 
 struct host_restore {
     const struct site *site;
@@ -73,6 +75,13 @@ int restore_take_settings(struct host_restore *r,
 bool restore_member_is_running(const struct host_restore *r);
 /* Reads what the running member or its files report. They may be missing or damaged. */
 void restore_read_old(struct host_restore *r);
+/* Adds the host's copy of the records, and what its stopped member's store knows. Call it after
+ * site_enter. */
+void restore_read_old_access(const struct host_restore *r,
+                             struct restore_later *later);
+/* Returns the member's revision, or 0 if it has no keys or cannot be read. Call it after
+ * site_enter. */
+uint64_t restore_read_revision(const struct host_restore *r);
 /* Fails if the cluster at `target` has no quorum, or lists this host's name or URL for a
  * member that has run. Sets *is_listed if it has any member at that URL. Sets r->revision.
  * Unless this is a dry run, it passes this host's revocations on to that cluster. */

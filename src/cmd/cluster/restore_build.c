@@ -2,7 +2,6 @@
  * revision and the backup history that it replaces. Collects the revocations that it must keep. */
 #include "restore.h"
 
-#include "chorad/auth.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/defaults.h"
 #include "chorad/base/file.h"
@@ -237,28 +236,6 @@ static int edit_restored(void *arg, struct store *store,
 
 /* ---- the build ---- */
 
-/* A member that has stopped just after a revocation has not copied it to the host's file. The
- * old data may be missing or damaged. */
-static void read_old_access(const struct host_restore *r,
-                            struct restore_later *later)
-{
-    const struct options at = {.data_dir = r->site->data_dir};
-    struct errmsg ignored = {""};
-    struct place place;
-    struct auth *auth;
-
-    if (restore_member_is_running(r))
-        return;
-    log_set_level(LOG_FATAL);
-    if (place_open_existing(&place, &at, &ignored) == 0 &&
-        auth_open(place.store, NULL, AUTH_COST_DEFAULT, &auth, &ignored) == 0) {
-        restore_later_add(later, auth);
-        auth_close(auth);
-    }
-    place_close(&place);
-    log_set_level(LOG_ERROR);
-}
-
 /* The keys are read once for both locations, because they can come from a pipe. */
 static int open_host_build(struct host_build *b, struct errmsg *msg)
 {
@@ -267,11 +244,11 @@ static int open_host_build(struct host_build *b, struct errmsg *msg)
         backup_keys_open(&b->keys, &r->options.backup.identity_files, msg);
 
     b->backup = r->options.backup;
+    b->later.is_dry_run = r->options.cluster.dry_run;
     for (size_t i = 0; i < b->keys.count; i++)
         b->backup.identity_files.items[i] = b->keys.paths[i];
-    buf_append(&b->later.records, r->revocations.data, r->revocations.len);
     if (r->replaces_cluster && site_enter(r->site, NULL) == 0)
-        read_old_access(r, &b->later);
+        restore_read_old_access(r, &b->later);
     site_leave();
     if (r->replaces_cluster)
         buf_printf(&b->later.checked,

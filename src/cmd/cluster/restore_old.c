@@ -1,6 +1,7 @@
 /* Examines the member that a restore replaces, and the cluster that --join enters. */
 #include "restore.h"
 
+#include "chorad/auth.h"
 #include "chorad/base/log.h"
 #include "chorad/base/url_compare.h"
 #include "chorad/identity.h"
@@ -70,7 +71,7 @@ bool restore_member_is_running(const struct host_restore *r)
     return true;
 }
 
-static uint64_t read_member_revision(const struct host_restore *r)
+uint64_t restore_read_revision(const struct host_restore *r)
 {
     const struct options at = {.data_dir = r->site->data_dir};
     const struct managed_host *host = &r->new->host;
@@ -113,14 +114,51 @@ void restore_read_old(struct host_restore *r)
     (void)managed_file_read(r->site->dir, RESTORE_REVISION, &text, NULL);
     restored = strtoull((const char *)text.data, NULL, 10);
     buf_close(&text);
-    revision = read_member_revision(r);
+    revision = restore_read_revision(r);
     site_leave();
     r->old_history = old.history;
     r->old_revision =
         MAX(MAX(r->old_revision, old.revision), MAX(restored, revision));
 }
 
+/* A member that has stopped just after a revocation has not copied it to the host's file. The
+ * old data may be missing or damaged. */
+void restore_read_old_access(const struct host_restore *r,
+                             struct restore_later *later)
+{
+    const struct options at = {.data_dir = r->site->data_dir};
+    struct errmsg ignored = {""};
+    struct place place;
+    struct auth *auth;
+
+    buf_append(&later->records, r->revocations.data, r->revocations.len);
+    if (restore_member_is_running(r))
+        return;
+    log_set_level(LOG_FATAL);
+    if (place_open_existing(&place, &at, &ignored) == 0 &&
+        auth_open(place.store, NULL, AUTH_COST_DEFAULT, &auth, &ignored) == 0) {
+        restore_list_records(auth, &later->records);
+        restore_later_add_users(later, auth);
+        auth_close(auth);
+    }
+    place_close(&place);
+    log_set_level(LOG_ERROR);
+}
+
 /* ---- the cluster to join ---- */
+
+static int pass_old_access(const struct host_restore *r, struct admin *admin,
+                           struct errmsg *msg)
+{
+    struct restore_later later = {0};
+    int err;
+
+    restore_read_old_access(r, &later);
+    err = restore_pass_revocations(
+        admin, bytes_of(later.records.data, later.records.len), msg);
+    restore_later_close(&later);
+    return err;
+}
 
 /* Sets *is_taken if a member that has run has this host's name or URL. */
 static bool lists_own_url(const struct managed_host *host,
@@ -160,8 +198,7 @@ int restore_check_target(struct host_restore *r,
         r->revision = ask_member_revision(admin);
     *is_listed = err == 0 && lists_own_url(host, list, &is_taken);
     if (err == 0 && !is_taken && !r->options.cluster.dry_run)
-        err = restore_pass_revocations(
-            admin, bytes_of(r->revocations.data, r->revocations.len), msg);
+        err = pass_old_access(r, admin, msg);
     admin_close(admin);
     if (err < 0)
         return err_wrap(

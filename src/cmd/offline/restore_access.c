@@ -39,9 +39,8 @@ static void list_passwords(struct auth *auth, struct env_list *users)
     }
 }
 
-void restore_later_add(struct restore_later *later, struct auth *auth)
+void restore_later_add_users(struct restore_later *later, struct auth *auth)
 {
-    restore_list_records(auth, &later->records);
     if (!auth_enabled(auth) || auth_revision(auth) < later->auth_revision)
         return;
     later->auth_revision = auth_revision(auth);
@@ -95,9 +94,10 @@ static void warn_of_changed_users(struct auth *auth,
     if (later->auth_revision <= auth_revision(auth))
         return;
     if (!auth_enabled(auth))
-        (void)fputs("Warning: authentication is off in the source, but was "
-                    "enabled later.\n",
-                    stderr);
+        (void)fputs(
+            "Warning: authentication is off at the restored point, but was "
+            "enabled later.\n",
+            stderr);
     list_passwords(auth, &users);
     for (size_t i = 0; i < users.count; i++) {
         struct bytes name = bytes_of_string(users.items[i].name);
@@ -122,18 +122,18 @@ static void warn_of_changed_users(struct auth *auth,
 static void print_access_warning(struct auth *auth, const struct buf *names,
                                  const struct restore_later *later)
 {
-    (void)fprintf(stderr, "%.*sThe source has %s%.*s. ",
+    (void)fprintf(stderr, "%.*sThe restored point has %s%.*s.\n",
                   (int)later->unchecked.len, buf_chars(&later->unchecked),
                   names->len > 0 ? "revocations of " : "no revocations",
                   (int)names->len, buf_chars(names));
     if (later->checked.len > 0)
-        (void)fprintf(stderr, "Later ones are taken from %.*s. ",
+        (void)fprintf(stderr, "Later ones are taken from %.*s.\n",
                       (int)later->checked.len, buf_chars(&later->checked));
     (void)fprintf(
         stderr,
         "If \"chorad app revoke\", \"chorad app remove\" or \"chorad cluster "
         "remove\" was run after the restored point%s, run it again: those "
-        "certificates and passwords work again. Also repeat any later change "
+        "certificates and passwords work again.\nAlso repeat any later change "
         "of a user, a password or a permission.\n",
         later->checked.len > 0 ? " and is not reported as added" : "");
     warn_of_changed_users(auth, later);

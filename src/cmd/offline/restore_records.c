@@ -38,7 +38,8 @@ void restore_print_kept(FILE *out, struct bytes role)
                   : bytes_of(role.data + skipped, role.len - skipped));
 
     (void)fprintf(
-        out, "The source lacks the revocation of %s%s, so it is added.%s\n",
+        out,
+        "The restored point lacks the revocation of %s%s, so it is added.%s\n",
         is_client ? "" : "the peer ", name,
         is_client ? " If that user has a password, run \"chorad app "
                     "renew\" for a new one."
@@ -145,7 +146,8 @@ static void announce_added(struct auth *auth, struct bytes added)
     }
     auth_outdate_lost_tokens(auth, MIN(latest_ms, AUTH_REVISION_MAX));
     (void)fputs("The restore of each member must add the same revocations, or "
-                "the members refuse each other.\n",
+                "the members refuse each other. Repeat a restore that warns "
+                "that it cannot check the end of the backup.\n",
                 stderr);
 }
 
@@ -155,6 +157,7 @@ int restore_keep_later(struct store *store, struct restore_edits *edits,
                        struct errmsg *msg)
 {
     const struct buf *known = &edits->later->records;
+    struct buf safe = {0};
     struct auth_tokens *tokens;
     struct auth *auth;
     struct buf added = {0};
@@ -167,8 +170,10 @@ int restore_keep_later(struct store *store, struct restore_edits *edits,
         auth_tokens_close(tokens);
         return err;
     }
-    err = restore_keep_records(auth, bytes_of(known->data, known->len), false,
+    restore_choose_safe(auth, bytes_of(known->data, known->len), &safe);
+    err = restore_keep_records(auth, bytes_of(safe.data, safe.len), false,
                                &added);
+    buf_close(&safe);
     if (err == 0 && added.len > 0) {
         announce_added(auth, bytes_of(added.data, added.len));
         edits->origin ^= crc32c(0, added.data, added.len);

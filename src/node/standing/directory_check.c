@@ -84,7 +84,13 @@ static char *conflict_remedy(const struct standing *standing, uint64_t member)
         return mem_strdup(
             "restore the same snapshot on every member with "
             "`chorad snapshot restore`, or use the same --history, "
-            "--to-index and --bump-revision with `chorad backup restore`");
+            "--to-index and --bump-revision with `chorad backup restore`. "
+            "Such restores also differ if they have added different "
+            "revocations, as when one could not read the end of the backup: "
+            "stop all members, and restore each again into an empty directory "
+            "until all report the same revocations. If a majority has accepted "
+            "writes, replace the other members, and repeat the revocations "
+            "that only they added");
     return mem_printf(
         "if a majority of the members kept their data and the two sides have "
         "not each accepted writes of their own, run `etcdctl member remove "

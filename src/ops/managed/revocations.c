@@ -91,6 +91,22 @@ static int return_peer_revocation(struct record_return *r, struct bytes role,
     return err;
 }
 
+static int return_revocation(struct record_return *r, struct bytes role,
+                             struct revocation revocation, struct errmsg *msg)
+{
+    char *user = mem_printf("%.*s", (int)revocation.user.len,
+                            (const char *)revocation.user.data);
+    int err = 0;
+
+    if (!is_serving_host(r, user)) {
+        err = admin_revoke(r->admin, &r->roles, revocation, msg);
+        if (err == 0)
+            record_list_add(r->added, role);
+    }
+    free(user);
+    return err;
+}
+
 static int return_certificate(struct record_return *r,
                               const struct certificate_record *record,
                               struct errmsg *msg)
@@ -106,18 +122,14 @@ static int return_record(struct record_return *r, struct bytes role,
 {
     struct certificate_record record;
     struct revocation revocation;
-    int err;
 
     if (bytes_has_prefix(role, bytes_of_string(AUTH_REVOKED_PEER_PREFIX)))
         return return_peer_revocation(r, role, msg);
     if (certificate_parse_role(role, &record))
         return return_certificate(r, &record, msg);
-    if (!revocation_parse_role(role, &revocation))
-        return 0;
-    err = admin_revoke(r->admin, &r->roles, revocation, msg);
-    if (err == 0)
-        record_list_add(r->added, role);
-    return err;
+    return revocation_parse_role(role, &revocation)
+               ? return_revocation(r, role, revocation, msg)
+               : 0;
 }
 
 int managed_return_records(struct admin *admin, struct bytes known,

@@ -328,7 +328,7 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 		requireAccepted(h, kept.tls(t, "client"))
 	}
 	harness.Run(t, first.Binary, "snapshot", "restore", snapshot, "--data-dir", harness.Memory(t)).
-		Expect(t, 0, "The source has no revocations. If .* run it again")
+		Expect(t, 0, "The restored point has no revocations.\nIf .* run it again")
 }
 
 func TestRevokedRootLeavesTheHostsInControl(t *testing.T) {

@@ -150,6 +150,22 @@ func TestRestoreTakesRevocationsFromTheOldData(t *testing.T) {
 	_ = requireRefused(h, leaked.tls(t, "client"))
 }
 
+func TestJoinPassesOnTheRevocationsOfTheOldData(t *testing.T) {
+	t.Parallel()
+	hosts := harness.StartManaged(t, 2, "--bcrypt-cost=4")
+	first, second := hosts[0], hosts[1]
+	leaked := issue(first, "add", "leaked", "--prefix", "/l/")
+	snapshot := saveSnapshot(first)
+	revokeEverywhere(first, "revoke", "leaked")
+	harness.ShutdownManaged(hosts...)
+	forget(first)
+	forgetCopy(second)
+	restore(first, "--from", snapshot)
+	requireAccepted(first, leaked.tls(t, "client"))
+	harness.RequireText(t, second.Run("restore", "--join", first.Port(0)), "lacks the revocation of leaked")
+	_ = requireRefused(first, leaked.tls(t, "client"))
+}
+
 func TestRestoreSaysWhatItCouldNotCheck(t *testing.T) {
 	t.Parallel()
 	key := filepath.Join(harness.Memory(t), "key")
@@ -166,12 +182,12 @@ func TestRestoreSaysWhatItCouldNotCheck(t *testing.T) {
 			!strings.Contains(harness.Run(t, h.Binary, "backup", "list", "--backup-url", "file://"+location).Stdout, "not been uploaded")
 	})
 	h.Member.Kill()
-	forget(h)
 	text, err := os.ReadFile(key)
 	harness.Must(t, err)
 	try := func(isKept bool, warning string, args ...string) {
 		t.Helper()
-		result := h.Try(string(text), append([]string{"restore", "--dry-run"}, args...)...)
+		forget(h)
+		result := h.Try(string(text), append([]string{"restore"}, args...)...)
 		result.Expect(t, 0, mayBeLost)
 		if strings.Contains(result.Stdout, "revocation of leaked") != isKept || strings.Contains(result.Stderr, "cannot check") == isKept ||
 			!regexp.MustCompile(warning).MatchString(result.Stderr) {

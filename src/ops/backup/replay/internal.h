@@ -28,6 +28,7 @@ struct replay {
     struct replay_status status;
     uint64_t term; /* of the last applied entry */
     struct expected_hash expected[HASH_SLOTS];
+    uint64_t unchecked_bytes; /* applied since the free space was checked */
 };
 
 /* ---- base.c ---- */
@@ -99,6 +100,9 @@ int replay_name_recipients(const struct replay *replay, uint32_t keys, int err,
                            struct errmsg *msg);
 /* Compares the expected hashes whose revision has been reached. */
 int replay_compare_hashes(struct replay *replay, struct errmsg *msg);
+/* Fails if writing `bytes` would leave less than config.keep_free_bytes. */
+int replay_check_space(const struct replay *replay, uint64_t bytes,
+                       struct errmsg *msg);
 void replay_report(const struct replay *replay, const char *step, uint64_t done,
                    uint64_t total, uint64_t records);
 

@@ -12,6 +12,9 @@
 /* The progress bar counts each segment as this many entries, to account for the
  * time of its download. */
 #define SEGMENT_COST 500
+/* The free space is checked after this many bytes. An entry counts a page more than its size. */
+#define SPACE_CHECK_BYTES ((uint64_t)4 << 20)
+#define ENTRY_OVERHEAD_BYTES 4096
 
 struct entry_digest {
     uint64_t term;
@@ -104,6 +107,18 @@ static int compare_entry(struct log_reader *r, const struct raft_entry *entry,
     return 0;
 }
 
+static int check_space_for_entry(struct replay *replay,
+                                 const struct raft_entry *entry,
+                                 struct errmsg *msg)
+{
+    replay->unchecked_bytes += (uint64_t)entry->len + ENTRY_OVERHEAD_BYTES;
+    if (replay->unchecked_bytes < SPACE_CHECK_BYTES)
+        return 0;
+    replay->unchecked_bytes = 0;
+    return replay_check_space(replay, store_pending_bytes(replay->domain.store),
+                              msg);
+}
+
 /* Applies the entry unless the target has been reached. `mark` is the first
  * mark at or after the entry. */
 static int apply_marked_entry(struct log_reader *r,
@@ -118,7 +133,9 @@ static int apply_marked_entry(struct log_reader *r,
         r->reached = true;
     if (is_at_target(r))
         return 0;
-    err = machine_apply(replay, entry, msg);
+    err = check_space_for_entry(replay, entry, msg);
+    if (err == 0)
+        err = machine_apply(replay, entry, msg);
     if (err < 0)
         return err;
     at->index = entry->index;

@@ -1,16 +1,38 @@
 /* Opens and runs a replay, and compares its state with the recorded HashKV values. */
 #include "internal.h"
 
+#include "chorad/base/file.h"
 #include "chorad/data_dir.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 void replay_report(const struct replay *replay, const char *step, uint64_t done,
                    uint64_t total, uint64_t records)
 {
     if (replay->config.progress != NULL)
         replay->config.progress(replay->config.arg, step, done, total, records);
+}
+
+int replay_check_space(const struct replay *replay, uint64_t bytes,
+                       struct errmsg *msg)
+{
+    uint64_t keep = replay->config.keep_free_bytes;
+    int fd = keep > 0 ? open(replay->config.dir, O_DIRECTORY | O_CLOEXEC) : -1;
+    uint64_t free_bytes;
+
+    if (fd < 0)
+        return 0;
+    free_bytes = file_free_bytes(fd);
+    (void)close(fd);
+    if (free_bytes >= keep && free_bytes - keep >= bytes)
+        return 0;
+    return err_set(msg, ERR_NOSPC,
+                   "its replay would leave less than %" PRIu64
+                   " MiB free on the disk of the data directory",
+                   keep >> 20);
 }
 
 /* ---- hashes ---- */
@@ -125,6 +147,9 @@ int replay_open(const struct replay_config *config,
     *replay = (struct replay){.config = *config, .chain = chain};
     *out = replay;
     err = read_manifest(replay, chain, HASH_OF_BASE, &manifest, msg);
+    /* The snapshot, and a store that can be a third larger. */
+    if (err == 0)
+        err = replay_check_space(replay, manifest.plain_size / 3 * 7, msg);
     if (err < 0)
         return err;
     err = replay_load_base(replay, &manifest, kv_dir.text, msg);
@@ -239,6 +264,11 @@ struct replay_status replay_status(const struct replay *replay)
 struct mvcc *replay_mvcc(const struct replay *replay)
 {
     return replay->domain.mvcc;
+}
+
+struct store *replay_store(const struct replay *replay)
+{
+    return replay->domain.store;
 }
 
 struct auth *replay_auth(const struct replay *replay)
