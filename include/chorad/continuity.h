@@ -6,7 +6,8 @@
  *   1. The two come from one cluster. Two clusters can have the same IDs, and the same term
  *      at an index, so three signs are compared, each as far as it is known:
  *        - the WAL's identity file and the store's copy of it are related;
- *        - a freshly restored store has the WAL of a restore with the same origin;
+ *        - a freshly restored store has the WAL of a restore with the same origin, and
+ *          with the same newest key;
  *        - the store knows the WAL's member, or a member with which the WAL begins.
  *   2. Between the store's last entry and the end of the WAL, the data has changed only by
  *      entries. A restore and a recovery that increases the revision change it without one.
@@ -26,6 +27,7 @@ struct continuity_store {
     struct wal_position applied;
     uint64_t revision;             /* needed only if applied.term is 1 */
     const struct cluster *cluster; /* NULL: the members cannot be read */
+    struct store *records; /* read only if applied.term is 1; may be NULL */
 };
 
 enum continuity_verdict {
@@ -57,6 +59,10 @@ struct continuity {
 struct continuity continuity_decide(const struct continuity_store *store,
                                     const char *wal_dir,
                                     const struct wal_contents *log);
+
+/* Returns a checksum of the newest put, which no compaction changes. Returns 0 if there is none,
+ * if its key has been deleted, or if the store cannot be read. Reads all flushed keys. */
+uint64_t continuity_sum_store(struct store *store);
 
 /* Returns whether the store's file in `kv_dir` is missing or empty. store_open would replace
  * it with a new store, and so hide the loss. */

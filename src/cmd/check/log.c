@@ -123,7 +123,7 @@ void check_wal(struct check *c)
         return;
     }
     check_whole_log(c);
-    /* The comparison needs an undamaged WAL and an undamaged store. */
+    /* The comparison needs an undamaged WAL, and a store that is undamaged or lost. */
     if (c->n == before && (c->place.store != NULL || c->is_store_lost))
         check_store_fits(c);
 }

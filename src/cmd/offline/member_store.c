@@ -22,7 +22,8 @@ int place_open_existing(struct place *place, const struct options *options,
 struct continuity place_continuity(const struct place *place, uint64_t revision,
                                    const struct wal_contents *log)
 {
-    struct continuity_store store = {.revision = revision};
+    struct continuity_store store = {.revision = revision,
+                                     .records = place->store};
     struct identity copy;
     struct cluster *cluster = NULL;
     struct continuity found;

@@ -38,6 +38,7 @@ struct restore {
     char *data_dir;
     const struct restore_source *source;
     struct restore_edits edits;
+    uint64_t store_sum;
     struct errmsg *msg;
 };
 
@@ -263,6 +264,7 @@ static int note_number(const struct restore *r, const char *dir,
 static struct identity restored_identity(const struct restore *r)
 {
     return (struct identity){.origin = r->edits.origin,
+                             .restored_sum = r->store_sum,
                              .parent = r->edits.parent,
                              .parent_index = r->edits.parent_index,
                              .backup_url = r->edits.backup_url};
@@ -296,6 +298,7 @@ static int build_restored_store(struct restore *r)
         err = store_open(&config, &store, r->msg);
     if (err == 0) {
         store_consistent_index(store, &source_index, &source_term);
+        r->store_sum = continuity_sum_store(store);
         err = edit_store(r, store);
         store_close(store);
     }

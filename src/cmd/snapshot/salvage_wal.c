@@ -98,7 +98,8 @@ static struct continuity salvage_continuity(const struct wal_salvage *w,
     const struct continuity_store store = {has_copy ? &copy : NULL,
                                            {s->index, s->term},
                                            replay_status(w->replay).at.revision,
-                                           replay_cluster(w->replay)};
+                                           replay_cluster(w->replay),
+                                           replay_store(w->replay)};
 
     return continuity_decide(&store, s->db.wal_dir, log);
 }

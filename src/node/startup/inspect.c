@@ -226,6 +226,7 @@ static struct continuity decide_continuity(const struct boot *boot)
     if (startup_is(&boot->facts, STORE_SOUND)) {
         store.revision = (uint64_t)mvcc_revision(domain->mvcc);
         store.cluster = domain->cluster;
+        store.records = domain->store;
     }
     return continuity_decide(&store, boot->startup->wal_dir, &boot->log);
 }

@@ -27,15 +27,16 @@ static bool has_both_identities(const struct pairing *p)
     return p->of_store.n > 0 && p->of_wal.n > 0;
 }
 
-/* A recovery begins a timeline that is not the first, and marks the WAL as lost until then.
- * A file that was created for an existing WAL has no origin, and shows nothing. */
+/* A recovery begins a timeline that is not the first, in a new term, and marks the WAL as lost
+ * until then. A file that was created for an existing WAL has no origin, so only its term counts. */
 static bool rules_out_recovery(const struct pairing *p)
 {
     const struct identity *own = &p->of_wal;
 
-    return own->origin != 0 && !own->wal_lost &&
-           (own->first || own->history == 0) &&
-           own->history_term >= p->of_store.history_term;
+    if (own->wal_lost || own->history_term < p->of_store.history_term)
+        return false;
+    return (own->origin != 0 && (own->first || own->history == 0)) ||
+           (own->history != 0 && own->history_term <= p->store->applied.term);
 }
 
 /* An origin without the top bit is the restored revision, which the mark omits. Only a
@@ -48,7 +49,21 @@ static bool has_other_origin(const struct pairing *p)
         return false;
     if (p->has_restore_mark && p->of_store.origin != 0)
         return origin != p->of_store.origin;
-    return origin <= INT64_MAX && origin != p->store->revision;
+    /* An early release omitted every origin, but its mark did not outlast the first election. */
+    if (origin > INT64_MAX)
+        return p->has_restore_mark && p->of_wal.history != 0;
+    return origin != p->store->revision;
+}
+
+/* This also holds if only the database file was exchanged. The WAL of a restored snapshot gets
+ * its identity file at the first startup. */
+static bool has_other_keys(const struct pairing *p)
+{
+    uint64_t sum =
+        p->of_wal.n > 0 ? p->of_wal.restored_sum : p->of_store.restored_sum;
+
+    return sum != 0 && p->store->records != NULL &&
+           continuity_sum_store(p->store->records) != sum;
 }
 
 /* A founding writes entries of the same term as a restore, but no key and no snapshot
@@ -60,7 +75,7 @@ static bool lacks_wal_of_restore(const struct pairing *p)
     if (store->applied.term != WAL_RESTORE_TERM ||
         (!p->has_restore_mark && store->revision <= 1))
         return false;
-    if (has_other_origin(p))
+    if (has_other_origin(p) || has_other_keys(p))
         return true;
     return p->is_behind ? p->breaks.restore == 0 : p->log->snapshot.index == 0;
 }
@@ -129,12 +144,13 @@ static bool store_lacks_data(const struct pairing *p, struct errmsg *reason)
     if (!lacks_restore && (p->breaks.recovery == 0 || rules_out_recovery(p)))
         return false;
     (void)err_set(reason, ERR_CORRUPT,
-                  "the store ends at entry %" PRIu64 ", before the %s at entry "
+                  "the store ends at entry %" PRIu64 ", before %s at entry "
                   "%" PRIu64 ", and the WAL does not have %s",
-                  applied, lacks_restore ? "restore" : "recovery",
+                  applied,
+                  lacks_restore ? "the restore" : "what may be a recovery",
                   lacks_restore ? p->breaks.restore : p->breaks.recovery,
                   lacks_restore ? "the restored keys"
-                                : "the revision that the recovery set");
+                                : "the revision that a recovery sets");
     return true;
 }
 

@@ -54,6 +54,8 @@ void identity_format_file(const struct identity *identity, struct buf *out)
         buf_printf(&body, "alone=1 ");
     if (identity->saves != 0)
         buf_printf(&body, "saves=%" PRIx64 " ", identity->saves);
+    if (identity->restored_sum != 0)
+        buf_printf(&body, "restored-sum=%" PRIx64 " ", identity->restored_sum);
     identity_format(&stored, &body);
     buf_printf(&body, " ");
     checked_text_format(FILE_VERSION, bytes_of(body.data, body.len), out);
@@ -132,6 +134,7 @@ static int parse_identity_field(struct bytes field, struct identity *out)
                        : name_is(name, "backup-history") ? &out->backup_history
                        : name_is(name, "revision")       ? &out->revision
                        : name_is(name, "unapplied")      ? &out->unapplied
+                       : name_is(name, "restored-sum")   ? &out->restored_sum
                        : name_is(name, "saves")          ? &out->saves
                                                          : NULL;
 

@@ -82,7 +82,7 @@ func TestLostDatabaseAfterDataOutsideTheWAL(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const reason = "before the (restore|recovery) at entry"
+			const reason = "before (the restore|what may be a recovery) at entry"
 			s, to := harness.New(t, harness.Options{Args: []string{"--snapshot-count=20"}}), harness.New(t, harness.Options{})
 			prepare(t, s)
 			writeAndStop(t, s, 5, 50)
@@ -143,7 +143,7 @@ func TestDatabaseFromBeforeARecovery(t *testing.T) {
 	writeAndStop(t, s, 5, 10)
 	harness.Must(t, os.WriteFile(in(s, database), read(t, old), 0o600))
 
-	requireNoPair(t, s, "before the recovery")
+	requireNoPair(t, s, "before what may be a recovery")
 	restore(t, s.DataDir, harness.New(t, harness.Options{})).Expect(t, 1, "out of date.*pass data.mdb itself")
 	requireRestored(t, in(s, database), 5, "Missing")
 }
@@ -228,4 +228,64 @@ func TestLostDatabaseAfterAnImport(t *testing.T) {
 	if imports := strings.Count(s.Log(), "imported the etcd database"); imports != 2 {
 		t.Fatalf("want 2 imports, got %d", imports)
 	}
+}
+
+// Both restores have the same member IDs and, unless the first increases it, the same revision.
+func TestRestoredDatabaseBesideTheWALOfAnotherRestore(t *testing.T) {
+	t.Parallel()
+	source, own := harness.New(t, harness.Options{}), filepath.Join(harness.TempDir(t), "own.db")
+	source.Restart(t)
+	fill(t, source, 50, 55, 10)
+	source.Etcdctl("snapshot", "save", own).Expect(t, 0, "")
+	source.Shutdown(t)
+	foreign := snapshotOf(t, 5)
+	for _, from := range []string{own, source.DataDir} {
+		for _, part := range []string{"member/kv", database} {
+			s, other := harness.New(t, harness.Options{}), filepath.Join(harness.TempDir(t), "other")
+			restore(t, from, s).Expect(t, 0, "")
+			fresh := save(t, read(t, in(s, database)))
+			writeAndStop(t, s, 100, 110)
+
+			// The restore's own database is rebuilt from the WAL.
+			harness.Must(t, os.WriteFile(in(s, database), read(t, fresh), 0o600))
+			chorad(t, "check", "--data-dir", s.DataDir).Expect(t, 0, "")
+
+			restore(t, foreign, s, "--data-dir", other).Expect(t, 0, "")
+			replace(t, in(s, part), filepath.Join(other, part))
+			requireNoPair(t, s, "does not hold the WAL of that restore")
+			requireRestored(t, s.DataDir, 5, "does not hold the WAL of that restore")
+		}
+	}
+}
+
+// The newest key is deleted, so the restore records no checksum, like release 0.4.0.
+func TestRestoredSnapshotBesideTheWALOfARestoredDirectory(t *testing.T) {
+	t.Parallel()
+	source, s := harness.Start(t, harness.Options{}), harness.New(t, harness.Options{})
+	fill(t, source, 50, 55, 10)
+	source.Etcdctl("put", "gone", "value").Expect(t, 0, "OK")
+	source.Etcdctl("del", "gone").Expect(t, 0, "1")
+	source.Shutdown(t)
+	restore(t, source.DataDir, s).Expect(t, 0, "")
+	writeAndStop(t, s, 100, 110)
+	other := filepath.Join(harness.TempDir(t), "other")
+	restore(t, snapshotOf(t, 5), s, "--data-dir", other).Expect(t, 0, "")
+	replace(t, in(s, "member/kv"), filepath.Join(other, "member/kv"))
+	requireNoPair(t, s, "does not hold the WAL of that restore")
+}
+
+// A restart right after a periodic snapshot record leaves the same records as a recovery.
+func TestOlderDatabaseOfAForcedMember(t *testing.T) {
+	t.Parallel()
+	s := harness.New(t, harness.Options{})
+	writeAndStop(t, s, 0, 5)
+	s.SetArgs("--force-new-cluster")
+	writeAndStop(t, s, 5, 10)
+	old := read(t, in(s, database))
+	s.SetArgs("--snapshot-count=1")
+	for first := 10; first < 25; first += 5 {
+		writeAndStop(t, s, first, first+5)
+	}
+	harness.Must(t, os.WriteFile(in(s, database), old, 0o600))
+	requireRestored(t, s.DataDir, 25, "The WAL has no later entries")
 }
