@@ -214,5 +214,8 @@ char *data_old_list(const char *data_dir);
 
 /* Adds those paths to the message, if there are any. Returns `err`. */
 int data_old_mention(const char *data_dir, int err, struct errmsg *msg);
+/* Removes each file `incomplete` if the data directory has a store. Such a mark counts for
+ * nothing, but would count again if that store were lost. */
+int data_old_drop_obsolete_marks(const char *data_dir, struct errmsg *msg);
 
 #endif

@@ -96,6 +96,7 @@ void app_check_dirs(const struct config *config)
                                         DATA_WAL};
     size_t n = sizeof(below) / sizeof(below[0]);
 
+    (void)data_old_drop_obsolete_marks(config->data_dir, NULL);
     name_old_data(config);
     refuse_unusable_layout(config);
     refuse_unfinished_restore(config);

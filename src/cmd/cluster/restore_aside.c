@@ -1,8 +1,9 @@
 /* Moves a host's old data to before-restore-TIME, so that a restore can return to it.
  *
  * The data may be on several disks, so no single rename moves it. The file `incomplete`
- * in that directory exists from before the first rename until the last link is made. It
- * keeps the member from starting, and makes the next restore finish the same move. */
+ * in that directory exists from before the first rename until the last link is made. Once
+ * the store has left, it keeps the member from starting, and makes the next restore finish the
+ * same move. */
 #include "restore.h"
 
 #include "chorad/base/file.h"
@@ -182,20 +183,48 @@ int restore_move_aside(const struct host_restore *r, struct errmsg *msg)
 
 /* ---- earlier restores ---- */
 
+/* Releases up to 0.4.0 left no mark if they were killed between the moves of the store and of a
+ * separate WAL. The identity file moves last. An operator may have copied the store back. */
+static bool is_wal_left_behind(const struct host_restore *r, const char *name)
+{
+    struct data_path old = data_path(r->site->data_dir, name);
+    struct data_path old_wal = data_path(r->wal_dir, name);
+    struct identity of_store;
+    struct identity of_wal;
+
+    return !file_exists(data_path(old_wal.text, DATA_NAME_IDENTITY).text) &&
+           identity_read_file(data_path(old.text, DATA_STORE).text, 0,
+                              &of_store, NULL) == 0 &&
+           identity_read_file(r->wal_dir, 0, &of_wal, NULL) == 0 &&
+           of_store.n > 0 &&
+           identity_directory(&of_wal, of_store.entries[0].member) ==
+               of_store.entries[0].directory &&
+           !file_exists(
+               data_path(r->site->data_dir, DATA_STORE "/" DATA_NAME_IDENTITY)
+                   .text) &&
+           !restore_member_is_running(r) && restore_read_revision(r) == 0;
+}
+
 static int complete_old_data(void *arg, const char *name)
 {
     const struct old_move *move = arg;
     const struct host_restore *r = move->r;
     struct data_path old = data_path(r->site->data_dir, name);
+    int err = 0;
 
     if (file_exists(data_path(old.text, DATA_NAME_INCOMPLETE).text))
         return restore_member_is_running(r)
                    ? data_layout_check(old.text, NULL, move->msg)
                    : finish_old_move(move, name);
+    if (r->wal_dir == NULL)
+        return 0;
+    if (is_wal_left_behind(r, name))
+        err = data_move_entries(r->wal_dir, data_path(r->wal_dir, name).text,
+                                DATA_WAL_ENTRIES, move->msg);
     /* Releases up to 0.4.0 could leave the link out. */
-    if (r->wal_dir != NULL)
+    if (err == 0)
         link_old_wal(r, name);
-    return 0;
+    return err;
 }
 
 int restore_check_layout(const struct host_restore *r, struct errmsg *msg)
@@ -206,6 +235,8 @@ int restore_check_layout(const struct host_restore *r, struct errmsg *msg)
 
     if (err == 0)
         err = data_layout_check_store_file(data_dir, msg);
+    if (err == 0 && !r->options.cluster.dry_run)
+        err = data_old_drop_obsolete_marks(data_dir, msg);
     if (err == 0 && !r->options.cluster.dry_run)
         err = data_old_visit(data_dir, complete_old_data, &move);
     return err < 0 ? err : data_layout_check(data_dir, r->wal_dir, msg);

@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 struct old_search {
     const char *data_dir;
@@ -72,9 +73,44 @@ int data_old_mention(const char *data_dir, int err, struct errmsg *msg)
     return err;
 }
 
+/* The store leaves before the WAL, so a data directory with a store has either lost nothing yet,
+ * or has new data from a release that ignores the mark. The identity file tells a store from the
+ * empty one that such a release leaves when its startup fails. */
+static bool is_mark_obsolete(const char *dir)
+{
+    struct data_path data_dir = data_path(dir, "..");
+
+    return file_exists(data_path(data_dir.text, DATA_STORE_FILE).text) &&
+           file_exists(
+               data_path(data_dir.text, DATA_STORE "/" DATA_NAME_IDENTITY)
+                   .text);
+}
+
+static int drop_obsolete_mark(void *arg, const char *name)
+{
+    const struct old_search *search = arg;
+    struct data_path dir = data_path(search->data_dir, name);
+    struct data_path mark = data_path(dir.text, DATA_NAME_INCOMPLETE);
+    int err;
+
+    if (!file_exists(mark.text) || !is_mark_obsolete(dir.text))
+        return 0;
+    err = file_remove_durably(mark.text, search->msg);
+    (void)rmdir(dir.text);
+    return err;
+}
+
+int data_old_drop_obsolete_marks(const char *data_dir, struct errmsg *msg)
+{
+    struct old_search search = {.data_dir = data_dir, .msg = msg};
+
+    return data_old_visit(data_dir, drop_obsolete_mark, &search);
+}
+
 static int check_old_complete(const char *dir, struct errmsg *msg)
 {
-    if (!file_exists(data_path(dir, DATA_NAME_INCOMPLETE).text))
+    if (!file_exists(data_path(dir, DATA_NAME_INCOMPLETE).text) ||
+        is_mark_obsolete(dir))
         return 0;
     return err_set(
         msg, ERR_BUSY,

@@ -274,8 +274,9 @@ static bool check_disk(struct diagnosis *d, const char *name, double free_bytes,
                 diagnosis_size(d, needed)),
             "Free space or enlarge the file system. The member exits when its "
             "disk is full, and a repair needs twice the database's size. Never "
-            "delete WAL files. Only member/kv.damaged and lost/ in the data "
-            "directory may be deleted.",
+            "delete WAL files. Only member/kv.damaged, member/kv/kv.damaged "
+            "and "
+            "lost/ in the data directory may be deleted.",
             NULL});
     return true;
 }

@@ -1,6 +1,7 @@
 package layouts
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,9 +45,9 @@ func crashedHost(t *testing.T, hasWALDir bool) host {
 
 // oldData returns the directories with old data, oldest first.
 func (h host) oldData() []string {
-	dirs := glob(h.T, h.data, "before-restore-*/member")
+	dirs := glob(h.T, h.data, "before-restore-*/member/kv/data.mdb")
 	for i := range dirs {
-		dirs[i] = filepath.Dir(dirs[i])
+		dirs[i] = strings.TrimSuffix(dirs[i], "/member/kv/data.mdb")
 	}
 	return dirs
 }
@@ -246,4 +247,79 @@ func TestRestoreRefusesBeforeAnyChange(t *testing.T) {
 	h.Run("restore", "--from", h.snapshot)
 	h.FinishSetup()
 	harness.RequireManaged(t, "early", h.ManagedHost)
+}
+
+// Release 0.4.0 moved the store first, and left no mark if it was killed before it moved the WAL.
+func TestReturnAfterKilledRestoreOfAnEarlierRelease(t *testing.T) {
+	t.Parallel()
+	for _, isCopiedBack := range []bool{false, true} {
+		h := crashedHost(t, true)
+		old := h.data + "/before-restore-20260101T000000Z"
+		harness.Must(t, os.Mkdir(old, 0o700))
+		harness.Must(t, os.Rename(h.data+"/member", old+"/member"))
+		if !isCopiedBack {
+			h.requireReturn()
+			continue
+		}
+		harness.Run(t, "cp", "-a", old+"/member", h.data).Expect(t, 0, "")
+		h.Run("restore", "--from", h.data, "--skip-hash-check")
+		h.FinishSetup()
+		harness.RequireManaged(t, "only-in-wal", h.ManagedHost)
+	}
+}
+
+// Release 0.4.0 leaves the mark of a killed restore in place when it repeats that restore.
+func TestObsoleteMarkOfAKilledRestore(t *testing.T) {
+	forLayouts(t, []layout{{}, mixed}, func(t *testing.T, l layout) {
+		h := crashedHost(t, false)
+		defer l.arrange(t, h.data)()
+		h.Run("restore", "--from", h.snapshot)
+		mark := harness.WriteFile(t, h.oldData()[0]+"/incomplete", "", 0o600)
+		harness.Run(t, h.Binary, "check", "--data-dir", h.data).Expect(t, 0, "")
+		h.FinishSetup()
+		if _, err := os.Stat(mark); err == nil {
+			t.Error("the startup has left the mark")
+		}
+		harness.ShutdownManaged(h.ManagedHost)
+		harness.WriteFile(t, mark, "", 0o600)
+		h.Run("restore", "--from", h.snapshot)
+		h.requireReturn()
+	})
+}
+
+func TestEndOfTheBackupLeavesFreeSpace(t *testing.T) {
+	t.Parallel()
+	h := harness.NewManagedHost(t, "m1")
+	data, snapshot, url := h.Dir+"/data", h.Dir+"/snapshot.db", "file://"+harness.Memory(t)+"/backup"
+	h.Run("init", "--name", "m1", "--backup-url", url, "--backup-segment-interval=100ms")
+	relocate(t, data, "mount")
+	h.FinishSetup()
+	h.Etcdctl("snapshot", "save", snapshot).Expect(t, 0, "")
+	harness.Run(t, h.Binary, "backup", "now", "--dir", h.Dir).Expect(t, 0, "is stored")
+	out := h.Try("", "restore", "--from", snapshot, "--dry-run")
+	out.Expect(t, 0, "The real run will")
+	if strings.Contains(out.Stderr, "Reading the end") {
+		t.Errorf("a dry run has replayed the backup:\n%s", out.Stderr)
+	}
+
+	// The base is small, and the log after it has 12 MB.
+	value := strings.Repeat("v", 120_000)
+	for range 100 {
+		h.Etcdctl("put", "key", value).Expect(t, 0, "OK")
+	}
+	harness.Await(t, "the upload", func() bool {
+		return harness.Run(t, h.Binary, "backup", "restore", "--backup-url", url, "--to-revision=101", "--data-dir", harness.TempDir(t)).Code == 0
+	})
+	harness.ShutdownManaged(h)
+	for free, stop := range map[uint64]string{100: "base/", 260: "log/"} {
+		var disk syscall.Statfs_t
+		harness.Must(t, syscall.Statfs(data, &disk))
+		size := (disk.Blocks-disk.Bfree)*uint64(disk.Bsize) + free<<20
+		harness.Must(t, syscall.Mount("none", data, "", syscall.MS_REMOUNT, fmt.Sprint("size=", size)))
+		out := h.Try("", "restore", "--from", snapshot)
+		out.Expect(t, 0, "cannot check the end of history .* MiB free")
+		if strings.Contains(out.Stderr, "log/") != (stop == "log/") {
+			t.Errorf("with %d MiB free, the replay should stop at %s:\n%s", free, stop, out.Stderr)
+		}
+	}
 }
