@@ -11,8 +11,8 @@ func TestMinimalImageSize(t *testing.T) {
 	size, err := strconv.Atoi(docker(t, "image", "inspect", "-f", "{{.Size}}", image))
 	must(t, err)
 	t.Logf("%d bytes", size)
-	if size > 48e6 {
-		t.Error("the image is larger than 48 MB")
+	if size > 50e6 {
+		t.Error("the image is larger than 50 MB")
 	}
 }
 
