@@ -51,7 +51,9 @@ static bool has_other_origin(const struct pairing *p)
         return origin != p->of_store.origin;
     /* An early release omitted every origin, but its mark did not outlast the first election. */
     if (origin > INT64_MAX)
-        return p->has_restore_mark && p->of_wal.history != 0;
+        return p->has_restore_mark &&
+               (p->log == NULL ? p->of_wal.history != 0
+                               : p->log->hard_state.term > WAL_RESTORE_TERM);
     return origin != p->store->revision;
 }
 
