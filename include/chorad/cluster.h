@@ -16,8 +16,6 @@
 #define CLUSTER_STORAGE_VERSION "3.7.0"
 /* The oldest cluster version that chorad joins (source: etcd). */
 #define CLUSTER_MIN_VERSION "3.0.0"
-/* The oldest release whose members chorad supports. */
-#define CLUSTER_OLDEST_ETCD "3.4.0"
 
 /* ---- members as values: pure ---- */
 

@@ -40,7 +40,7 @@ static int note_etcd34(struct cluster *database, struct errmsg *msg)
         return 0;
     err = cluster_load_conf_state(database, &saved, msg);
     if (err == 0 && saved.voters.count == 0)
-        cluster_set_version(database, CLUSTER_OLDEST_ETCD);
+        cluster_set_version(database, "3.4.0");
     raft_conf_state_close(&saved);
     return err;
 }

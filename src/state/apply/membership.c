@@ -61,15 +61,6 @@ static char *text_in(struct arena *arena, struct bytes b)
     return text;
 }
 
-/* Only a leader that runs etcd 3.4 or 3.5 sets the initial version with a v2 request. That
- * version remains until all founders have run, and members that are down may run 3.4. */
-static int set_v2_version(struct cluster *cluster, const char *text)
-{
-    return set_version(cluster, strcmp(text, CLUSTER_MIN_VERSION) == 0
-                                    ? CLUSTER_OLDEST_ETCD
-                                    : text);
-}
-
 /* The v2 API is not served. Only its requests that set member attributes or the
  * cluster version are applied. */
 int apply_v2_request(struct apply *apply, const struct raft_entry *entry)
@@ -80,8 +71,8 @@ int apply_v2_request(struct apply *apply, const struct raft_entry *entry)
     case CLUSTER_V2_ATTRIBUTES:
         return cluster_set_v2_attributes(apply->config.cluster, &v2);
     case CLUSTER_V2_VERSION:
-        return set_v2_version(apply->config.cluster,
-                              text_in(&apply->arena, v2.value));
+        return set_version(apply->config.cluster,
+                           text_in(&apply->arena, v2.value));
     case CLUSTER_V2_OTHER:
         log_warn("skipped an unsupported v2 API request",
                  LOG_U64("index", entry->index));

@@ -5,6 +5,8 @@
 #include "member.h"
 #include <string.h>
 
+#define REMOVED_UNKNOWN_MAX 16
+
 struct cluster {
     struct store *store;            /* NULL: changes stay in memory */
     struct cluster_member *members; /* sorted by id */
@@ -13,6 +15,9 @@ struct cluster {
     size_t removed_len;
     struct cluster_list vacancies; /* in no order */
     struct cluster_list refused;   /* oldest first; only in memory */
+    /* The latest ids that were removed without being members here, as a ring in memory. */
+    uint64_t removed_unknown[REMOVED_UNKNOWN_MAX];
+    size_t removed_unknown_count;
     char *version;
     char *storage_version;
     char *downgrade; /* the target; NULL: none */

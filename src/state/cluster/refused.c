@@ -37,9 +37,11 @@ void cluster_note_refusal(struct cluster *cluster,
     struct cluster_member member;
 
     /* The member's attributes may still follow its removal. */
-    if (change->type == CLUSTER_REMOVE && known != NULL) {
+    if (change->type == CLUSTER_REMOVE) {
         refused_forget(cluster, change->id);
-        removed_add(cluster, change->id);
+        cluster->removed_unknown[cluster->removed_unknown_count++ %
+                                 REMOVED_UNKNOWN_MAX] = change->id;
+        return;
     }
     if (members_find(cluster, change->id) != NULL ||
         cluster_is_removed(cluster, change->id) ||
@@ -51,7 +53,6 @@ void cluster_note_refusal(struct cluster *cluster,
         known->peer_urls = strings_copy(member.peer_urls);
     } else if (member.id == change->id && known == NULL &&
                change->type != CLUSTER_UPDATE &&
-               change->type != CLUSTER_REMOVE &&
                !cluster_is_promotion(change)) {
         if (list->n == REFUSED_MAX)
             member_list_drop(list, &list->members[0]);
@@ -64,6 +65,9 @@ void cluster_note_refusal(struct cluster *cluster,
 
 bool cluster_knows(const struct cluster *cluster, uint64_t id)
 {
+    for (size_t i = 0; i < REMOVED_UNKNOWN_MAX; i++)
+        if (cluster->removed_unknown[i] == id)
+            return true;
     return members_find(cluster, id) != NULL ||
            cluster_is_removed(cluster, id) || refused_find(cluster, id) != NULL;
 }

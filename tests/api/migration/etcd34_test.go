@@ -130,20 +130,27 @@ func TestUnstartedMemberOfEtcd34Cluster(t *testing.T) {
 func TestDeadEtcd34MemberOfClusterWithoutVersion(t *testing.T) {
 	t.Parallel()
 	etcd := harness.OldTool(t, "etcd-3.4")
-	cluster := harness.NewCluster(t, etcd34Options(), etcd, etcd, "")
-	dead, s, late := cluster.Members[0], cluster.Members[1], cluster.Members[2]
-	harness.Must(t, dead.Launch())
+	cluster := harness.NewCluster(t, etcd34Options(), etcd, etcd, etcd, etcd, etcd)
+	dead, s, others := cluster.Members[0], cluster.Members[1], cluster.Members[2:4]
+	for _, member := range append([]*harness.Server{dead}, others...) {
+		harness.Must(t, member.Launch())
+	}
 	s.Restart(t)
 	s.AwaitLog(t, "set the initial cluster version")
 	ctl(t, s, "user add root:first")
-	dead.Shutdown(t)
-	s.Shutdown(t)
+	for _, member := range cluster.Members[:4] {
+		ctl(t, member, "put key value")
+	}
+	for _, member := range cluster.Members[:4] {
+		member.Shutdown(t)
+	}
 
-	// One member learns the version from an import, and the other from the log.
-	s.SetBinary(harness.Chorad(t))
-	harness.Must(t, s.Launch())
-	late.Restart(t)
-	ctl(t, late, "user add late:secret")
+	// The dead member is never in contact with these processes.
+	for _, member := range others {
+		member.SetBinary(harness.Chorad(t))
+		harness.Must(t, member.Launch())
+	}
+	switchTo(t, s, harness.Chorad(t))
 	harness.Must(t, changePassword(t, s, &pb.AuthUserChangePasswordRequest{Name: "root", Password: "second"}))
 	ctl(t, s, "auth enable")
 	dead.Restart(t)

@@ -86,10 +86,16 @@ func overlookLearner(t *testing.T, binary string) (cluster *harness.Cluster, low
 	return cluster, low, joiner, id
 }
 
-func TestMemberThatMissesAnEtcdLearnerExits(t *testing.T) {
+func TestMemberThatMissesAnEtcdLearnerExitsAtItsPromotion(t *testing.T) {
 	t.Parallel()
 	cluster, low, joiner, id := overlookLearner(t, harness.Tool(t, "etcd"))
 	harness.Must(t, joiner.Launch())
+	joiner.AwaitLog(t, "published local member")
+	low.Restart(t)
+	low.AwaitLog(t, "this member will exit if that one is promoted")
+	fill(t, low, 0, 1, 1, 10)
+
+	low.Shutdown(t)
 	promote(t, cluster, joiner, id)
 	reason := fmt.Sprintf("member %x is missing from this member's list.*etcdctl member remove", id)
 	requireRefusal(t, low, reason)

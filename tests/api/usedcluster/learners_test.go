@@ -36,7 +36,10 @@ func (l *lab) joinOverlooked(name string, s setup, promote bool, strictName, lea
 		if promote {
 			l.promote(h, leader)
 		}
-		strict.overlooks = nil
+		// A learner that runs etcd publishes too little for a member that has forgotten it.
+		if promote || !mayExit || runsChorad(h) {
+			strict.overlooks = nil
+		}
 		l.check()
 	}
 	problem := failureOf(admit)

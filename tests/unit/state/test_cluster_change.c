@@ -159,6 +159,12 @@ static void test_refused_learner_is_known_after_its_removal(void **state)
     assert_true(cluster_knows(m->cluster, 7));
     cluster_set_attributes(m->cluster, 7, "late", NULL);
     assert_null(cluster_find(m->cluster, 7));
+
+    /* The refusal of this one is forgotten. */
+    cluster_note_refusal(m->cluster,
+                         &(struct cluster_change){CLUSTER_REMOVE, 8});
+    assert_true(cluster_knows(m->cluster, 8));
+    assert_false(cluster_knows(m->cluster, 9));
 }
 
 static void test_promote(void **state)
