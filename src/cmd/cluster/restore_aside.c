@@ -205,6 +205,23 @@ static bool is_wal_left_behind(const struct host_restore *r, const char *name)
            !restore_member_is_running(r) && restore_read_revision(r) == 0;
 }
 
+/* A release that ignores the mark leaves an empty store when its startup fails. That one must not
+ * take the place of the store that has moved. */
+static int resume_old_move(const struct old_move *move, const char *name)
+{
+    const char *data_dir = move->r->site->data_dir;
+    const char *moved = move->layout.is_split ? DATA_STORE_FILE : DATA_MEMBER;
+    struct data_path old = data_path(data_path(data_dir, name).text, moved);
+    struct data_path stray = data_path(data_dir, moved);
+    char *unused = mem_printf("%s.unused", old.text);
+    int err = file_exists(old.text) && file_exists(stray.text)
+                  ? data_move_file(stray.text, unused, move->msg)
+                  : 0;
+
+    free(unused);
+    return err < 0 ? err : finish_old_move(move, name);
+}
+
 static int complete_old_data(void *arg, const char *name)
 {
     const struct old_move *move = arg;
@@ -215,7 +232,7 @@ static int complete_old_data(void *arg, const char *name)
     if (file_exists(data_path(old.text, DATA_NAME_INCOMPLETE).text))
         return restore_member_is_running(r)
                    ? data_layout_check(old.text, NULL, move->msg)
-                   : finish_old_move(move, name);
+                   : resume_old_move(move, name);
     if (r->wal_dir == NULL)
         return 0;
     if (is_wal_left_behind(r, name))

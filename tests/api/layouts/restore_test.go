@@ -78,6 +78,29 @@ func TestRestoreAndReturn(t *testing.T) {
 	})
 }
 
+// chorad 0.4.0 ignores the mark of an interrupted move, and leaves an empty store when it fails to start.
+func TestResumedMoveKeepsTheOldStore(t *testing.T) {
+	t.Parallel()
+	for _, isLinked := range []bool{false, true} {
+		h := crashedHost(t, false)
+		store := h.data + "/member/kv"
+		if isLinked {
+			harness.Must(t, os.Rename(store, h.Dir+"/disk"))
+			harness.Must(t, os.Symlink(h.Dir+"/disk", store))
+		}
+		h.Run("restore", "--from", h.snapshot)
+		for _, path := range slices.Concat(glob(t, h.data, "member/kv/[^b]*"), glob(t, h.data, "member/[^k]*")) {
+			harness.Must(t, os.RemoveAll(path))
+		}
+		harness.WriteFile(t, h.oldData()[0]+"/incomplete", "", 0o600)
+		harness.WriteFile(t, store+"/data.mdb", "", 0o600)
+
+		h.Run("restore", "--from", h.snapshot)
+		h.requireReturn()
+		harness.ShutdownManaged(h.ManagedHost)
+	}
+}
+
 // A file that the move does not know would become a part of the restored data.
 func TestRestoreMovesEveryFile(t *testing.T) {
 	t.Parallel()
