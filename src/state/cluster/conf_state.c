@@ -63,7 +63,9 @@ static int read_conf_record(void *arg, struct bytes key, struct bytes value)
 int cluster_load_conf_state(const struct cluster *cluster,
                             struct raft_conf_state *conf, struct errmsg *msg)
 {
-    int err = store_load(cluster->store, STORE_META, read_conf_record, conf);
+    int err = cluster->store != NULL ? store_load(cluster->store, STORE_META,
+                                                  read_conf_record, conf)
+                                     : 0;
 
     return err < 0 ? err_set(msg, err, "reading Raft's configuration: %s",
                              err_text(err))
