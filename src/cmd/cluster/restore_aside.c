@@ -212,10 +212,10 @@ static int resume_old_move(const struct old_move *move, const char *name)
     const char *data_dir = move->r->site->data_dir;
     const char *moved = move->layout.is_split ? DATA_STORE_FILE : DATA_MEMBER;
     struct data_path old = data_path(data_path(data_dir, name).text, moved);
-    struct data_path stray = data_path(data_dir, moved);
+    struct data_path current = data_path(data_dir, moved);
     char *unused = mem_printf("%s.unused", old.text);
-    int err = file_exists(old.text) && file_exists(stray.text)
-                  ? data_move_file(stray.text, unused, move->msg)
+    int err = file_exists(old.text) && file_exists(current.text)
+                  ? data_move_file(current.text, unused, move->msg)
                   : 0;
 
     free(unused);
