@@ -100,6 +100,10 @@ void restore_later_close(struct restore_later *later);
  * record is added. If `later` is NULL, a store without users and revocations prints nothing. */
 void restore_warn_of_access(struct store *store,
                             const struct restore_later *later);
+/* Opens the users and roles of a restored store for changes. The caller closes them with
+ * auth_close. */
+int restore_open_auth(struct store *store, struct auth **out,
+                      struct errmsg *msg);
 /* Stores the revocations of the list `known` that `auth` lacks, locks their users' passwords, and
  * appends them to the list `added`. The same arguments leave the same bytes in the store. */
 int restore_keep_records(struct auth *auth, struct bytes known,

@@ -85,18 +85,12 @@ int restore_secure_store(struct store *store, const char *identity,
                          struct errmsg *msg)
 {
     char password[MANAGED_HEX_SIZE];
-    struct auth_tokens *tokens;
     struct auth *auth;
     struct buf added = {0};
-    int err = auth_tokens_open("", 0, &tokens, msg);
+    int err = restore_open_auth(store, &auth, msg);
 
     if (err < 0)
         return err;
-    err = auth_open(store, tokens, AUTH_COST_DEFAULT, &auth, msg);
-    if (err < 0) {
-        auth_tokens_close(tokens);
-        return err;
-    }
     *was_enabled = auth_enabled(auth);
     /* A new root user gets a random password, because a user that is created
      * without a password can never be given one. */

@@ -151,6 +151,20 @@ static void announce_added(struct auth *auth, struct bytes added)
                 stderr);
 }
 
+int restore_open_auth(struct store *store, struct auth **out,
+                      struct errmsg *msg)
+{
+    struct auth_tokens *tokens;
+    int err = auth_tokens_open("", 0, &tokens, msg);
+
+    if (err < 0)
+        return err;
+    err = auth_open(store, tokens, AUTH_COST_DEFAULT, out, msg);
+    if (err < 0)
+        auth_tokens_close(tokens);
+    return err;
+}
+
 /* The records of certificates are left out, because they change with each renewal, and so
  * between the restores of two members. */
 int restore_keep_later(struct store *store, struct restore_edits *edits,
@@ -158,18 +172,12 @@ int restore_keep_later(struct store *store, struct restore_edits *edits,
 {
     const struct buf *known = &edits->later->records;
     struct buf safe = {0};
-    struct auth_tokens *tokens;
     struct auth *auth;
     struct buf added = {0};
-    int err = auth_tokens_open("", 0, &tokens, msg);
+    int err = restore_open_auth(store, &auth, msg);
 
     if (err < 0)
         return err;
-    err = auth_open(store, tokens, AUTH_COST_DEFAULT, &auth, msg);
-    if (err < 0) {
-        auth_tokens_close(tokens);
-        return err;
-    }
     restore_choose_safe(auth, bytes_of(known->data, known->len), &safe);
     err = restore_keep_records(auth, bytes_of(safe.data, safe.len), false,
                                &added);
