@@ -27,14 +27,8 @@ func gatewayPlayer(t *testing.T, binary string, seed uint64) *gateway.Player {
 	etcd := harness.Start(t, harness.Options{Binary: harness.Tool(t, "etcd"),
 		Args: twins(), DataDir: harness.Memory(t) + "/data"})
 	// Snapshot responses carry the storage version, which is set after startup.
-	for _, s := range []*harness.Server{tested, etcd} {
-		if !harness.Eventually(harness.Patience(), func() bool {
-			status, err := memberStatus(s)
-			return err == nil && status.StorageVersion == "3.7.0"
-		}) {
-			t.Fatalf("%s has no storage version", s.Binary)
-		}
-	}
+	tested.AwaitStorageVersion(t)
+	etcd.AwaitStorageVersion(t)
 	name := "etcd (tested)"
 	if tested.IsChorad() {
 		name = "chorad"

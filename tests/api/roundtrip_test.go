@@ -28,6 +28,7 @@ func TestRoundTrips(t *testing.T) {
 	}
 	etcd := harness.Start(t, harness.Options{Binary: harness.Tool(t, "etcd"),
 		Args: []string{"--snapshot-count", harness.Size("1000", "3000")}})
+	etcd.AwaitStorageVersion(t)
 	client := httpClient(t, etcd)
 	seed := harness.Seed(t)
 	revs := fillLarge(t, client, rand.New(rand.NewPCG(seed, 0)))

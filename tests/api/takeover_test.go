@@ -97,6 +97,9 @@ func testTakeover(t *testing.T, version string) {
 	// Few entries between snapshots, so that .snap files play their part.
 	s := harness.Start(t, harness.Options{Binary: etcdOf(t, version),
 		Args: []string{"--snapshot-count", "300"}})
+	if version == "3.7" {
+		s.AwaitStorageVersion(t)
+	}
 	client := httpClient(t, s)
 	seed := harness.Seed(t)
 	fillAll(t, client, rand.New(rand.NewPCG(seed, 0)))
@@ -117,6 +120,7 @@ func testTakeover(t *testing.T, version string) {
 	s.SetBinary(harness.Chorad(t))
 	s.SetArgs()
 	s.Restart(t)
+	s.AwaitStorageVersion(t)
 	after := content(t, client, revs)
 	if version == "3.4" || version == "3.5" {
 		before, after = withoutHashes(before), withoutHashes(after)

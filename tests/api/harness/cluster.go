@@ -73,17 +73,27 @@ func (s *Server) AwaitVersion(t testing.TB) {
 	Await(t, "the cluster version", func() bool { return !s.lacksVersion() })
 }
 
+// AwaitStorageVersion waits until the store of a new member has the version 3.7. etcd can write
+// that record up to 4 s after it has begun to serve, so an earlier snapshot may lack it.
+func (s *Server) AwaitStorageVersion(t testing.TB) {
+	t.Helper()
+	Await(t, "the storage version", func() bool { return s.versions().Storage == "3.7.0" })
+}
+
 func (s *Server) lacksVersion() bool {
+	version := s.versions().Etcdcluster
+	return version == "not_decided" || version == "3.0.0"
+}
+
+// versions returns the response of /version, or empty strings if there is none.
+func (s *Server) versions() (found struct{ Etcdcluster, Storage string }) {
 	client := s.HTTP(5 * time.Second)
 	defer client.CloseIdleConnections()
-	response, err := client.Get(s.ClientURL + "/version")
-	if err != nil {
-		return false
+	if response, err := client.Get(s.ClientURL + "/version"); err == nil {
+		defer response.Body.Close()
+		_ = json.NewDecoder(response.Body).Decode(&found)
 	}
-	defer response.Body.Close()
-	var version struct{ Etcdcluster string }
-	return json.NewDecoder(response.Body).Decode(&version) == nil &&
-		(version.Etcdcluster == "not_decided" || version.Etcdcluster == "3.0.0")
+	return found
 }
 
 // Forget takes a member out of the list, and ends its process.
