@@ -7,6 +7,7 @@
 #include "restore.h"
 
 #include "chorad/base/file.h"
+#include "chorad/etcd_files.h"
 #include "chorad/identity.h"
 #include "chorad/wal.h"
 
@@ -211,13 +212,16 @@ static int resume_old_move(const struct old_move *move, const char *name)
 {
     const char *data_dir = move->r->site->data_dir;
     const char *moved = move->layout.is_split ? DATA_STORE_FILE : DATA_MEMBER;
-    struct data_path old = data_path(data_path(data_dir, name).text, moved);
+    struct data_path old_data = data_path(data_dir, name);
     struct data_path current = data_path(data_dir, moved);
-    char *unused = mem_printf("%s.unused", old.text);
-    int err = file_exists(old.text) && file_exists(current.text)
-                  ? data_move_file(current.text, unused, move->msg)
-                  : 0;
+    char *unused = mem_printf("%s.unused", moved);
+    int err = 0;
 
+    if (file_exists(data_path(old_data.text, moved).text) &&
+        file_exists(current.text))
+        err = data_move_file(current.text,
+                             etcd_files_unused_path(old_data.text, unused).text,
+                             move->msg);
     free(unused);
     return err < 0 ? err : finish_old_move(move, name);
 }

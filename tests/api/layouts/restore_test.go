@@ -88,12 +88,15 @@ func TestResumedMoveKeepsTheOldStore(t *testing.T) {
 			harness.Must(t, os.Rename(store, h.Dir+"/disk"))
 			harness.Must(t, os.Symlink(h.Dir+"/disk", store))
 		}
-		h.Run("restore", "--from", h.snapshot)
-		for _, path := range slices.Concat(glob(t, h.data, "member/kv/[^b]*"), glob(t, h.data, "member/[^k]*")) {
-			harness.Must(t, os.RemoveAll(path))
+		// The second interruption finds the empty store of the first.
+		for range 2 {
+			h.Run("restore", "--from", h.snapshot)
+			for _, path := range slices.Concat(glob(t, h.data, "member/kv/[^b]*"), glob(t, h.data, "member/[^k]*")) {
+				harness.Must(t, os.RemoveAll(path))
+			}
+			harness.WriteFile(t, h.oldData()[0]+"/incomplete", "", 0o600)
+			harness.WriteFile(t, store+"/data.mdb", "", 0o600)
 		}
-		harness.WriteFile(t, h.oldData()[0]+"/incomplete", "", 0o600)
-		harness.WriteFile(t, store+"/data.mdb", "", 0o600)
 
 		h.Run("restore", "--from", h.snapshot)
 		h.requireReturn()
