@@ -4,11 +4,10 @@
  * that (state/cluster/refused.c). A member that continued would skip the promotion too, and then
  * count too few voters in a quorum. Two kinds of entries show that the cluster has a member: the
  * attributes that it publishes, and its promotion. chorad's attributes have all that is needed to
- * add the member. Without them, this member stops before the entry that may make the other one a
- * voter, and again at each startup. A missing learner changes no quorum. */
+ * add the member. Any other such entry is not applied, so this member stops, and again at each
+ * startup. It cannot wait for a promotion, because the other member may already be a voter. */
 #include "internal.h"
 
-#include "chorad/base/log.h"
 #include <inttypes.h>
 
 /* From this cluster version on, no leader proposes the promotion of an id that it does not have. */
@@ -51,17 +50,6 @@ bool members_know_subject(struct members *members,
         cluster_add_published(members->domain->cluster, id,
                               request_publisher_of(entry).record) == 0)
         return true;
-    if (entry->type == RAFT_ENTRY_NORMAL &&
-        cluster_minor_version(members->domain->cluster) >=
-            MINOR_CHECKS_PROMOTION) {
-        log_error(
-            "a member that is missing from this member's list has started; "
-            "this member will exit if that one is promoted",
-            LOG_HEX("member-id", id),
-            LOG_STR("remedy", "restart that member with this release, or "
-                              "run `chorad doctor` and follow its advice"));
-        return true;
-    }
     (void)err_set(
         &why, ERR_MEMBER_NOT_FOUND,
         "the cluster's member %" PRIx64

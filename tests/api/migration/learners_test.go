@@ -48,11 +48,9 @@ func TestProposerDecidesAboutALearner(t *testing.T) {
 	requireSameList(t, low, high)
 }
 
-// The joiner accepts a learner that the cluster has refused, and whose URL a voter has taken since.
-func TestJoinerWithHigherLimitKeepsAVoter(t *testing.T) {
-	t.Parallel()
-	etcd := harness.Tool(t, "etcd")
-	cluster := harness.StartCluster(t, oldOptions(), etcd)
+// addVoterAfterRefusal adds a voter, without starting it, at the URL of a learner that etcd has refused.
+func addVoterAfterRefusal(t *testing.T, cluster *harness.Cluster, etcd string) *harness.Server {
+	t.Helper()
 	first, voter := cluster.Members[0], cluster.Join(etcd)
 	spare, err := addLearner(t, first, "http://127.0.0.1:1")
 	harness.Must(t, err)
@@ -63,6 +61,15 @@ func TestJoinerWithHigherLimitKeepsAVoter(t *testing.T) {
 	// Within the same second, the voter would get the ID of the refused learner.
 	time.Sleep(time.Second)
 	first.Etcdctl("member", "add", voter.Name, "--peer-urls", voter.PeerURL).Expect(t, 0, "")
+	return voter
+}
+
+// The joiner accepts a learner that the cluster has refused, and whose URL a voter has taken since.
+func TestJoinerWithHigherLimitKeepsAVoter(t *testing.T) {
+	t.Parallel()
+	etcd := harness.Tool(t, "etcd")
+	cluster := harness.StartCluster(t, oldOptions(), etcd)
+	voter := addVoterAfterRefusal(t, cluster, etcd)
 	voter.Restart(t)
 
 	s, id := joinAsLearner(t, cluster, "", "--max-learners=2")
@@ -86,21 +93,31 @@ func overlookLearner(t *testing.T, binary string) (cluster *harness.Cluster, low
 	return cluster, low, joiner, id
 }
 
-func TestMemberThatMissesAnEtcdLearnerExitsAtItsPromotion(t *testing.T) {
+func TestMemberThatMissesAnEtcdLearnerExits(t *testing.T) {
 	t.Parallel()
 	cluster, low, joiner, id := overlookLearner(t, harness.Tool(t, "etcd"))
 	harness.Must(t, joiner.Launch())
 	joiner.AwaitLog(t, "published local member")
-	low.Restart(t)
-	low.AwaitLog(t, "this member will exit if that one is promoted")
-	fill(t, low, 0, 1, 1, 10)
-
-	low.Shutdown(t)
-	promote(t, cluster, joiner, id)
 	reason := fmt.Sprintf("member %x is missing from this member's list.*etcdctl member remove", id)
 	requireRefusal(t, low, reason)
 	requireRefusal(t, low, reason)
 	fill(t, cluster.Members[0], 0, 1, 1, 10)
+}
+
+// The member refuses a voter for the URL of a learner that only it has accepted. No promotion follows.
+func TestMemberThatMissesAnEtcdVoterExits(t *testing.T) {
+	t.Parallel()
+	etcd := harness.Tool(t, "etcd")
+	cluster := harness.NewCluster(t, oldOptions(), etcd, etcd, "")
+	first, high := cluster.Members[0], cluster.Members[2]
+	high.AddArgs("--max-learners=2")
+	harness.Must(t, cluster.Run())
+	first.AwaitVersion(t)
+	voter := addVoterAfterRefusal(t, cluster, etcd)
+	forgetRefusals(t, high)
+	high.Shutdown(t)
+	voter.Restart(t)
+	requireRefusal(t, high, "is missing from this member's list")
 }
 
 func TestMemberThatMissesAChoradLearnerAddsIt(t *testing.T) {

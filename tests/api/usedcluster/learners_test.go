@@ -36,10 +36,7 @@ func (l *lab) joinOverlooked(name string, s setup, promote bool, strictName, lea
 		if promote {
 			l.promote(h, leader)
 		}
-		// A learner that runs etcd publishes too little for a member that has forgotten it.
-		if promote || !mayExit || runsChorad(h) {
-			strict.overlooks = nil
-		}
+		strict.overlooks = nil
 		l.check()
 	}
 	problem := failureOf(admit)
