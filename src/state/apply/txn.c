@@ -188,7 +188,8 @@ static int precheck_range(const struct txn_run *run, int64_t asked)
 
 /* Records a delete that extends to the end of the key space. As in etcd,
  * request_check_txn lets only such a delete cover a later put of the same
- * transaction. That put has no previous value or lease to keep. */
+ * transaction. That put has no previous value or lease to keep, but etcd and
+ * earlier releases propose one that asks for them. */
 static void precheck_delete(struct txn_run *run,
                             const Etcdserverpb__DeleteRangeRequest *req)
 {

@@ -1,6 +1,6 @@
 /* Validates a request before it is processed, and computes its cost against the
  * quota. */
-#include "chorad/request.h"
+#include "internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -301,6 +301,8 @@ int request_check_txn(const Etcdserverpb__TxnRequest *req, uint32_t max_ops,
         err = collect_writes(req->success, req->n_success, &success);
     if (err == 0)
         err = collect_writes(req->failure, req->n_failure, &failure);
+    if (err == 0 && request_txn_keeps_deleted_key(req))
+        err = ERR_DUPLICATE_KEY;
     return err;
 }
 

@@ -13,8 +13,8 @@ import (
 type randomWrites struct {
 	oddEncoder
 	revision int64 // a recent one
-	// A transaction deletes only keys before this one, and puts only the others. etcd can crash
-	// if one transaction does both with a key, also without a chorad member.
+	// A transaction deletes only keys before this one, and puts only the others. If one revision deletes
+	// a key and puts it, etcd loses the key in a compaction to that revision, also without a chorad member.
 	pivot byte
 }
 

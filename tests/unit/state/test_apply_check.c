@@ -20,7 +20,8 @@
 /* A transaction in short: compares "cKEY", then operations of the branch that
  * is taken when they hold, "|", and those of the other. Operations: "pKEY"
  * puts, "gKEY" gets, "dKEY" and "dKEY-END" delete, "e" is none, "(...)" a
- * transaction. The key "0" stands for a zero byte. */
+ * transaction. "iKEY" and "lKEY" put with ignore_value and with ignore_lease.
+ * The key "0" stands for a zero byte. */
 struct parser {
     const char *at;
     struct arena *arena;
@@ -60,9 +61,13 @@ static Etcdserverpb__RequestOp *parse_op(struct parser *p)
     etcdserverpb__request_op__init(op);
     switch (*p->at++) {
     case 'p':
+    case 'i':
+    case 'l':
         op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
         op->request_put = arena_alloc(p->arena, sizeof(*op->request_put));
         etcdserverpb__put_request__init(op->request_put);
+        op->request_put->ignore_value = p->at[-1] == 'i';
+        op->request_put->ignore_lease = p->at[-1] == 'l';
         op->request_put->key = parse_key(p);
         break;
     case 'g':
@@ -253,6 +258,33 @@ static void test_budgets(void **state)
 {
     (void)state;
     check_rows(budgets, sizeof(budgets) / sizeof(budgets[0]), 4);
+}
+
+/* etcd accepts all of these, and can crash on those that are refused here. */
+static void test_put_that_keeps_a_deleted_key(void **state)
+{
+    static const struct row rows[] = {
+        {"db-0 ib", ERR_DUPLICATE_KEY},
+        {"db-0 lc", ERR_DUPLICATE_KEY},
+        {"|db-0 ib", ERR_DUPLICATE_KEY},
+        {"d0-0 ia", ERR_DUPLICATE_KEY},
+        {"db-0 dd-0 ic", ERR_DUPLICATE_KEY},
+        {"dd-0 db-0 ic", ERR_DUPLICATE_KEY},
+        {"db-0 (pa|ic)", ERR_DUPLICATE_KEY},
+        {"(db-0|) ic", ERR_DUPLICATE_KEY},
+        {"(dd-0|db-0) ic", ERR_DUPLICATE_KEY},
+        {"(db-0|dd-0) (|(lc))", ERR_DUPLICATE_KEY},
+        {"db-0 ia", 0},
+        {"db-0 pb", 0},
+        {"ib db-0", 0},
+        {"db-0|ib", 0},
+        {"ib|db-0", 0},
+        {"da-b ic", 0},
+        {"(db-0|ic) pd", 0},
+    };
+
+    (void)state;
+    check_rows(rows, sizeof(rows) / sizeof(rows[0]), 128);
 }
 
 /* ---- requests alone ------------------------------------------------------ */
@@ -468,6 +500,7 @@ int main(void)
         cmocka_unit_test(foreign_entries_are_checked),
         cmocka_unit_test(test_writes),
         cmocka_unit_test(test_budgets),
+        cmocka_unit_test(test_put_that_keeps_a_deleted_key),
         cmocka_unit_test(test_range),
         cmocka_unit_test(test_put),
         cmocka_unit_test(test_kinds),
