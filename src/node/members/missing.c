@@ -58,8 +58,8 @@ bool members_know_subject(struct members *members,
         "addition, probably because of another --max-learners. Remove "
         "this member with `etcdctl member remove %" PRIx64
         "`, and add it again with an empty data directory and the "
-        "value that the cluster had then. If the others have no "
-        "quorum, start this member with chorad 0.4.0 first",
+        "--max-learners that the cluster had at that addition. If the "
+        "others have no quorum, start this member with chorad 0.4.0 first",
         id, members->domain->member_id);
     engine_fail(members->engine, "applying an entry", why.text);
     return false;
