@@ -1,6 +1,7 @@
 /* Defines the plants in the uploader, in retention and in restores. */
 #include "backup.h"
 
+#include "chorad/continuity.h"
 #include "chorad/data_dir.h"
 #include "chorad/wal.h"
 #include "faults/volume.h"
@@ -244,4 +245,14 @@ SIM_WRAP(int, boot_inspect_restore, struct boot *boot, bool marked,
 {
     return old_wal_replayed.on ? 0
                                : __real_boot_inspect_restore(boot, marked, msg);
+}
+
+/* This check alone would refuse the old WAL too. */
+SIM_WRAP(struct continuity, continuity_decide,
+         const struct continuity_store *store, const char *wal_dir,
+         const struct wal_contents *log)
+{
+    return old_wal_replayed.on
+               ? (struct continuity){.verdict = CONTINUITY_HOLDS}
+               : __real_continuity_decide(store, wal_dir, log);
 }

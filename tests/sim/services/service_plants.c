@@ -287,13 +287,13 @@ SIM_WRAP(int, lessor_keys, const struct lessor *lessor, int64_t id,
     return err;
 }
 
-SIM_WRAP(int, request_permit_put, struct auth *auth,
-         const struct lessor *lessor, const struct auth_who *who,
-         const Etcdserverpb__PutRequest *req)
+SIM_WRAP(int, request_permit, struct auth *auth, const struct lessor *lessor,
+         const struct auth_who *who, uint32_t kind, const void *req)
 {
-    int err = __real_request_permit_put(auth, lessor, who, req);
+    int err = __real_request_permit(auth, lessor, who, kind, req);
+    bool is_unchecked = put_unchecked.on && kind == REQUEST_PUT;
 
-    return put_unchecked.on && err == ERR_PERMISSION_DENIED ? 0 : err;
+    return is_unchecked && err == ERR_PERMISSION_DENIED ? 0 : err;
 }
 
 SIM_WRAP(int, auth_identify, struct auth *auth, struct bytes token,
