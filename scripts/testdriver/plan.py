@@ -79,7 +79,7 @@ EXTENDED: Tier = [
     [Lane("api-extended console api-asan api-tsan abuse faults"),
      Lane("docker api-start kubernetes containers"),
      Lane("interop config harness lint dialect package tarball asan tsan"),
-     Lane("sanitized fuzz seeds plants-share sim-asan tidy-changed vet", background=True)],
+     Lane("sanitized fuzz seeds plants sim-asan tidy-changed vet", background=True)],
 ]
 
 RELEASE: Tier = [[Lane(" ".join([

@@ -76,7 +76,8 @@ class Counting(DriverTest):
             self.assertEqual(Progress.load(self.root / "progress").env["SIM_COUNT"], "7")
 
     def test_every_step_is_in_a_tier(self):
-        only_when_named = {"sim", "patient", "image", "console-long", "limits", "coverage"}
+        only_when_named = {"sim", "plants-share", "patient", "image", "console-long", "limits",
+                           "coverage"}
         in_tiers = schedule.step_names(plan.QUICK + plan.EXTENDED + plan.RELEASE)
         self.assertEqual({*in_tiers, *only_when_named}, set(plan.STEPS))
 
