@@ -42,7 +42,7 @@
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
  * first=1, forced-history=1, maybe-copy=1, alone=1, lost=1, unchecked=1 and removed=1 are
- * present only while they are set, and so are parent, parent-index, backup-url, backup-history and
+ * present only while they are set, and so are restored-ms, parent, parent-index, backup-url, backup-history and
  * backup-encrypted=1. The file never has the field new=1, and only the file has saves
  * and restored-sum.
  *
@@ -71,6 +71,8 @@ struct identity {
     uint64_t origin;
     /* continuity_sum_store of the restored store, or 0. Releases up to 0.4.0 drop it. */
     uint64_t restored_sum;
+    /* The wall-clock time of a restore whose cluster the other members have yet to join, or 0. */
+    uint64_t restored_ms;
     uint64_t history;      /* 0: none has been chosen or learned yet */
     uint64_t history_term; /* in which it was chosen; the highest term wins */
     bool first; /* it is known that no recovery has preceded this history */

@@ -16,6 +16,8 @@ void identity_format(const struct identity *identity, struct buf *out)
                " revision=%" PRIx64 " unapplied=%" PRIx64,
                identity->origin, identity->history, identity->history_term,
                identity->revision, identity->unapplied);
+    if (identity->restored_ms != 0)
+        buf_printf(out, " restored-ms=%" PRIx64, identity->restored_ms);
     if (identity->first)
         buf_printf(out, " first=1");
     if (identity->forced_history)
@@ -135,6 +137,7 @@ static int parse_identity_field(struct bytes field, struct identity *out)
                        : name_is(name, "revision")       ? &out->revision
                        : name_is(name, "unapplied")      ? &out->unapplied
                        : name_is(name, "restored-sum")   ? &out->restored_sum
+                       : name_is(name, "restored-ms")    ? &out->restored_ms
                        : name_is(name, "saves")          ? &out->saves
                                                          : NULL;
 
