@@ -180,7 +180,7 @@ chorad_module(app config next_start listener services routes console node peer t
   discovery host resolv)
 # One folder for each family of commands. tool has the table that dispatches to them.
 chorad_module(cli config client snapshot json managed
-  HEADERS cmd/cli.h cmd/connection.h)
+  HEADERS cmd/cli.h cmd/connection.h cmd/member_settings.h)
 chorad_module(offline cli config auth mvcc alarm cluster wal continuity import
   HEADERS cmd/offline.h cmd/restore.h)
 chorad_module(cmd_hashkv offline DIR hashkv HEADERS cmd/hashkv.h)

@@ -78,6 +78,8 @@ struct options {
     struct flag_list prefixes;
     struct backup_options backup;
     struct cluster_options cluster;
+    /* The member in whose environment the command runs, or NULL; see cmd/member_settings.h. */
+    const struct member_settings *member;
     const char *data_dir;
     const char *wal_dir;
     const char *to;

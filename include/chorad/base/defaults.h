@@ -16,6 +16,8 @@
 #define DEFAULT_INITIAL_CLUSTER "default=" DEFAULT_PEER_URL
 #define DEFAULT_BACKUP_RETENTION "168h"
 #define DEFAULT_SETTINGS_FILE "/etc/default/chorad"
+/* The data directory that the systemd unit sets. */
+#define DEFAULT_SERVICE_DATA_DIR "/var/lib/chorad"
 /* Without --bump-revision, a restore or a recovery that raises the revision raises it
  * by more than this, to a multiple of this. */
 #define DEFAULT_REVISION_STEP UINT64_C(1000000000)

@@ -17,6 +17,7 @@
 #include "cmd/export.h"
 #include "cmd/hashkv.h"
 #include "cmd/history.h"
+#include "cmd/member_settings.h"
 #include "cmd/recover.h"
 #include "cmd/snapshot.h"
 #include "cmd/space.h"
@@ -490,7 +491,9 @@ static int report_argument_count(const struct command *command,
 static int run_command(const struct command *command, int argc, char *argv[])
 {
     int words = command_second_word(command) != NULL ? 2 : 1;
+    struct member_settings *member = NULL;
     struct options options;
+    int code;
 
     if (!flags_read(command, argc, argv, words + 1, &options)) {
         (void)fprintf(stderr, "see chorad %s --help\n", command->name);
@@ -505,8 +508,13 @@ static int run_command(const struct command *command, int argc, char *argv[])
     if (options.n_args < command->min_args ||
         options.n_args > command->max_args)
         return report_argument_count(command, &options);
-    return config_in_image(environ) ? tool_run_in_image(command, options)
+    if (!is_etcdutl(argv[0]) &&
+        (command->flags & (F_DATA_DIR | F_BACKUP | F_CONNECTION)) != 0)
+        options.member = member = member_settings_find(options.cluster.dir);
+    code = config_in_image(environ) ? tool_run_in_image(command, options)
                                     : command->run(&options);
+    member_settings_free(member);
+    return code;
 }
 
 /* Handles words that name no command: lists the commands that begin with the first.
