@@ -29,7 +29,7 @@
  *     wal-dir              names the --wal-dir that the restore is writing
  *   rejoin.pending         a rejoin that no peer knows of yet
  *   lost/member/           the data that the latest rejoin moved aside
- *   before-restore-TIME/   the data that `cluster restore` moved aside
+ *   before-restore-TIME/   the data that a restore has replaced
  *     incomplete           some of that data is still in its old place
  *   audit/                 the usual --audit-log; a restore or a rejoin leaves it in place
  *   fixtures/              the certificates of --auto-tls and --peer-auto-tls
@@ -202,6 +202,46 @@ int data_member_check_space(const struct data_layout *layout, const char *from,
                             struct errmsg *msg);
 
 /* ---- the data from before a restore ---- */
+
+/* Startup finishes an interrupted move of the server, and refuses that of a command. */
+enum data_mover {
+    DATA_MOVER_CLUSTER_RESTORE,
+    DATA_MOVER_RESTORE,
+    DATA_MOVER_SERVER
+};
+
+struct data_old_move {
+    const char *data_dir;
+    const char *wal_dir; /* NULL or empty: there is no --wal-dir */
+    enum data_mover mover;
+    /* Whether the WAL that has left --wal-dir continues the old store. NULL: it does. */
+    bool (*is_wal_of_store)(const char *old_wal, const char *old_data);
+};
+
+struct data_old_name {
+    char text[64];
+};
+
+/* Durably moves a member's data, in chorad's layout or in etcd's, to a new before-restore-TIME,
+ * and returns that name. The WAL and the store must be closed. A --wal-dir and each pinned part
+ * get a directory of that name too. The audit log, lost/ and fixtures/ stay. If there is no data,
+ * no such directory remains. Prints nothing. */
+int data_old_move_aside(const struct data_old_move *move,
+                        struct data_old_name *name, struct errmsg *msg);
+
+/* Finishes the move to `name`, which has the file `incomplete`. Call
+ * data_old_drop_obsolete_marks first. */
+int data_old_resume_move(const struct data_old_move *move, const char *name,
+                         struct errmsg *msg);
+
+/* For startup, before data_layout_check. If the store had not left yet, the move is dropped. */
+int data_old_finish_server_move(const char *data_dir, const char *wal_dir,
+                                struct errmsg *msg);
+
+/* Links member/wal in `name` to the WAL that has left --wal-dir, because a restore from the old
+ * data looks for it there. A move does this too, but ignores a failure. Idempotent. */
+int data_old_link_wal(const struct data_old_move *move, const char *name,
+                      struct errmsg *msg);
 
 /* Calls `visit` with each before-restore-TIME name in the directory, oldest first, until a
  * call fails. */

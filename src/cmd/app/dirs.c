@@ -70,6 +70,17 @@ static void refuse_unfinished_restore(const struct config *config)
                   LOG_STR("path", unfinished.text));
 }
 
+/* The check of the layout refuses a move that is still incomplete. */
+static void finish_own_move(const struct config *config)
+{
+    struct errmsg msg = {""};
+
+    if (data_old_finish_server_move(config->data_dir, config->wal_dir, &msg) <
+        0)
+        log_warn("failed to finish moving the data from before a restore",
+                 LOG_STR("error", msg.text));
+}
+
 static void refuse_unusable_layout(const struct config *config)
 {
     struct errmsg msg = {""};
@@ -96,7 +107,7 @@ void app_check_dirs(const struct config *config)
                                         DATA_WAL};
     size_t n = sizeof(below) / sizeof(below[0]);
 
-    (void)data_old_drop_obsolete_marks(config->data_dir, NULL);
+    finish_own_move(config);
     name_old_data(config);
     refuse_unusable_layout(config);
     refuse_unfinished_restore(config);

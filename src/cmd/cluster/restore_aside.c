@@ -1,22 +1,12 @@
-/* Moves a host's old data to before-restore-TIME, so that a restore can return to it.
- *
- * The data may be on several disks, so no single rename moves it. The file `incomplete`
- * in that directory exists from before the first rename until the last link is made. Once
- * the store has left, it keeps the member from starting, and makes the next restore finish the
- * same move. */
+/* Moves a host's old data to before-restore-TIME, and completes the moves of earlier restores. */
 #include "restore.h"
 
 #include "chorad/base/file.h"
-#include "chorad/etcd_files.h"
 #include "chorad/identity.h"
 #include "chorad/wal.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
-#include <time.h>
-#include <unistd.h>
 
 struct old_move {
     const struct host_restore *r;
@@ -41,28 +31,19 @@ static bool is_wal_of_store(const char *wal_dir, const char *old_data)
            of_store.n == 0 || identity_is_related(&of_wal, &of_store);
 }
 
-/* A restore from the old data looks for its WAL in member/wal. With --wal-dir the member has
- * not used that entry, which may be an outdated copy. A failure must not end this restore. */
+static struct data_old_move host_move(const struct host_restore *r)
+{
+    return (struct data_old_move){r->site->data_dir, r->wal_dir,
+                                  DATA_MOVER_CLUSTER_RESTORE, is_wal_of_store};
+}
+
 static void link_old_wal(const struct host_restore *r, const char *name)
 {
-    struct data_path old_data = data_path(r->site->data_dir, name);
-    struct data_path old_wal = data_path(r->wal_dir, name);
-    struct data_path member = data_path(old_data.text, DATA_MEMBER);
-    struct data_path link = data_path(old_data.text, DATA_WAL);
-    char target[PATH_MAX];
+    struct data_old_move move = host_move(r);
+    struct errmsg msg = {""};
 
-    if (!file_exists(member.text) || file_is_same(link.text, old_wal.text) ||
-        !is_wal_of_store(old_wal.text, old_data.text))
-        return;
-    if (unlink(link.text) != 0 && rmdir(link.text) != 0)
-        (void)rename(link.text,
-                     data_path(old_data.text, DATA_WAL ".unused").text);
-    if (realpath(old_wal.text, target) == NULL ||
-        symlink(target, link.text) != 0 || file_sync_dir(member.text, NULL) < 0)
-        (void)fprintf(stderr,
-                      "Warning: cannot create the link %s: %s. Before you "
-                      "return to the old data, make that path a link to %s.\n",
-                      link.text, strerror(errno), old_wal.text);
+    if (data_old_link_wal(&move, name, &msg) < 0)
+        (void)fprintf(stderr, "Warning: %s.\n", msg.text);
 }
 
 /* ---- the move ---- */
@@ -82,6 +63,7 @@ static void print_old_dirs(const struct old_move *move, const char *name)
     struct data_path old_wal =
         data_path(data_wal_path(r->site->data_dir, r->wal_dir).text, name);
 
+    link_old_wal(r, name);
     if (file_exists(old_data.text))
         (void)printf(
             "The old data is in %s. Delete it when you no longer need it.\n",
@@ -97,31 +79,6 @@ static void print_old_dirs(const struct old_move *move, const char *name)
             print_old_part(dir.text);
     }
     print_old_part(old_wal.text);
-}
-
-static int finish_old_move(const struct old_move *move, const char *name)
-{
-    const struct host_restore *r = move->r;
-    struct data_path old = data_path(r->site->data_dir, name);
-    int err = data_member_move_aside(&move->layout, name, move->msg);
-
-    if (err == 0)
-        err = data_move_entries(r->site->data_dir, old.text,
-                                DATA_REJOIN_PENDING, move->msg);
-    if (err == 0 && r->wal_dir != NULL)
-        err = data_move_entries(r->wal_dir, data_path(r->wal_dir, name).text,
-                                DATA_WAL_ENTRIES, move->msg);
-    if (err == 0 && r->wal_dir != NULL)
-        link_old_wal(r, name);
-    if (err == 0)
-        err = file_remove_durably(
-            data_path(old.text, DATA_NAME_INCOMPLETE).text, move->msg);
-    if (err < 0)
-        return err;
-    /* It is empty if the host had no data. */
-    (void)rmdir(old.text);
-    print_old_dirs(move, name);
-    return 0;
 }
 
 /* An empty peers file keeps a member without data from founding a cluster, or from
@@ -142,44 +99,21 @@ static int record_restore(const struct host_restore *r, struct errmsg *msg)
     return err;
 }
 
-static bool is_old_name_taken(const struct old_move *move, const char *name)
-{
-    const struct host_restore *r = move->r;
-    bool is_taken =
-        file_exists(data_path(r->site->data_dir, name).text) ||
-        (r->wal_dir != NULL && file_exists(data_path(r->wal_dir, name).text));
-
-    for (enum data_part part = 0; part < DATA_PARTS; part++)
-        is_taken |=
-            file_exists(data_member_aside_path(&move->layout, part, name).text);
-    return is_taken;
-}
-
 int restore_move_aside(const struct host_restore *r, struct errmsg *msg)
 {
     struct old_move move = {.r = r, .msg = msg};
-    struct data_path old;
-    time_t now = time(NULL);
-    char name[64];
-    struct tm tm;
+    struct data_old_move aside = host_move(r);
+    struct data_old_name name;
     int err =
         data_layout_read(r->site->data_dir, r->wal_dir, &move.layout, msg);
 
     if (err == 0)
         err = record_restore(r, msg);
-    if (err < 0)
-        return err;
-    do {
-        (void)strftime(name, sizeof(name), DATA_OLD_PREFIX "%Y%m%dT%H%M%SZ",
-                       gmtime_r(&now, &tm));
-        now++;
-    } while (is_old_name_taken(&move, name));
-    old = data_path(r->site->data_dir, name);
-    err = file_make_dirs(old.text, msg);
     if (err == 0)
-        err = file_write_atomic(data_path(old.text, DATA_NAME_INCOMPLETE).text,
-                                "", 0, 0600, msg);
-    return err < 0 ? err : finish_old_move(&move, name);
+        err = data_old_move_aside(&aside, &name, msg);
+    if (err == 0)
+        print_old_dirs(&move, name.text);
+    return err;
 }
 
 /* ---- earlier restores ---- */
@@ -206,24 +140,14 @@ static bool is_wal_left_behind(const struct host_restore *r, const char *name)
            !restore_member_is_running(r) && restore_read_revision(r) == 0;
 }
 
-/* A release that ignores the mark leaves an empty store when its startup fails. That one must not
- * take the place of the store that has moved. */
 static int resume_old_move(const struct old_move *move, const char *name)
 {
-    const char *data_dir = move->r->site->data_dir;
-    const char *moved = move->layout.is_split ? DATA_STORE_FILE : DATA_MEMBER;
-    struct data_path old_data = data_path(data_dir, name);
-    struct data_path current = data_path(data_dir, moved);
-    char *unused = mem_printf("%s.unused", moved);
-    int err = 0;
+    struct data_old_move aside = host_move(move->r);
+    int err = data_old_resume_move(&aside, name, move->msg);
 
-    if (file_exists(data_path(old_data.text, moved).text) &&
-        file_exists(current.text))
-        err = data_move_file(current.text,
-                             etcd_files_unused_path(old_data.text, unused).text,
-                             move->msg);
-    free(unused);
-    return err < 0 ? err : finish_old_move(move, name);
+    if (err == 0)
+        print_old_dirs(move, name);
+    return err;
 }
 
 static int complete_old_data(void *arg, const char *name)

@@ -21,6 +21,9 @@ bool data_has_entries(const char *dir, const char *pattern);
 int data_remove_entries(const char *dir, const char *pattern,
                         struct errmsg *msg);
 
+/* Reads the file `incomplete`. Returns the first mover if that is missing or unknown. */
+enum data_mover data_old_read_mover(const char *old_data);
+
 /* ERR_BUSY if the directory is, or holds, a before-restore-TIME that is incomplete. */
 int data_old_check_complete(const char *data_dir, struct errmsg *msg);
 

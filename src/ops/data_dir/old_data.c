@@ -1,4 +1,4 @@
-/* Finds the data that `chorad cluster restore` has moved aside, and names it in messages. */
+/* Finds the data that a restore has moved aside, and names it in messages. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -109,17 +109,28 @@ int data_old_drop_obsolete_marks(const char *data_dir, struct errmsg *msg)
 
 static int check_old_complete(const char *dir, struct errmsg *msg)
 {
+    static const struct {
+        const char *mover;
+        const char *remedy;
+    } texts[] = {
+        [DATA_MOVER_CLUSTER_RESTORE] =
+            {"\"chorad cluster restore\"",
+             "stop the member and run it again without --dry-run"},
+        [DATA_MOVER_RESTORE] = {"a restore",
+                                "stop all members and run it again"},
+        [DATA_MOVER_SERVER] = {"the member", "start the member"},
+    };
+    enum data_mover mover = data_old_read_mover(dir);
+
     if (!file_exists(data_path(dir, DATA_NAME_INCOMPLETE).text) ||
         is_mark_obsolete(dir))
         return 0;
-    return err_set(
-        msg, ERR_BUSY,
-        "\"chorad cluster restore\" was interrupted while it moved the old "
-        "data to %s: stop the member and run it again without --dry-run, which "
-        "finishes that move first. If you have "
-        "moved the files back yourself, delete the file " DATA_NAME_INCOMPLETE
-        " there",
-        dir);
+    return err_set(msg, ERR_BUSY,
+                   "%s was interrupted while it moved the old data to %s: %s, "
+                   "which finishes that move first. If you have moved the "
+                   "files back yourself, delete the file " DATA_NAME_INCOMPLETE
+                   " there",
+                   texts[mover].mover, dir, texts[mover].remedy);
 }
 
 static int check_old_name(void *arg, const char *name)
