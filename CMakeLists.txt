@@ -197,7 +197,9 @@ chorad_module(cmd_doctor cmd_check doctor member_status curl_client managed next
 chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
 chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
 chorad_module(cmd_history cli audit backup DIR history HEADERS cmd/history.h)
-chorad_module(cmd_cluster cmd_snapshot undo managed app objstore filter quota_fit
+chorad_module(cmd_restore cmd_snapshot cmd_backup managed app quota_fit
+  DIR restore HEADERS cmd/replacement.h cmd/restore_commands.h)
+chorad_module(cmd_cluster cmd_restore undo managed app objstore filter
   curl_client DIR cluster HEADERS cmd/cluster.h)
 chorad_module(tool cmd_snapshot cmd_hashkv cmd_defrag cmd_export cmd_certs cmd_recover
   cmd_cluster cmd_doctor cmd_applications cmd_history app)

@@ -65,7 +65,8 @@ int location_read_target(const struct options *options,
 struct replay_config location_replay_config(struct backup_location *location,
                                             const char *dir);
 
-/* Adds "index", "revision" and "time" to a new object. */
+/* Adds "index", "revision" and "time" to `out`, or to a new object. */
+void backup_mark_add_json(json_object *out, struct backup_mark mark);
 json_object *backup_mark_json(struct backup_mark mark);
 /* Returns the id as a string, or NULL for 0. */
 json_object *backup_history_json(uint64_t history);
@@ -98,7 +99,6 @@ int backup_restore(const struct restore_request *request,
 /* Each returns an `enum exit_code`. */
 int backup_list_run(const struct options *options);
 int backup_verify_run(const struct options *options);
-int backup_restore_run(const struct options *options);
 int backup_prune_run(const struct options *options);
 
 #endif

@@ -9,6 +9,7 @@
 
 struct auth;
 struct cluster_list;
+struct json_object;
 
 /* What hosts and backups know about access after the restored point. Zeroed memory is empty. */
 struct restore_later {
@@ -34,6 +35,8 @@ struct restore_edits {
     uint64_t parent; /* these three as in identity.h */
     uint64_t parent_index;
     uint64_t backup_url;
+    /* As in identity.h. If it is set, no other member is restored. */
+    uint64_t restored_ms;
     const struct cluster_list *members; /* input: those of the new cluster */
     struct restore_later *later; /* NULL: the source knows nothing later */
 };
@@ -43,6 +46,8 @@ struct restore_hook {
     /* Called once `store` has its new members, before the other edits are applied. */
     int (*edit)(void *arg, struct store *store, struct restore_edits *edits,
                 struct errmsg *msg);
+    /* Called once the data directory is complete, before the result is printed. May be NULL. */
+    int (*install)(void *arg, struct errmsg *msg);
     void *arg;
     uint64_t
         history; /* the default for --history if the backup has it; 0: none */
@@ -64,6 +69,11 @@ struct restore_request {
     const char *initial_advertise_peer_urls;
     const char *data_dir;
     const char *wal_dir;
+
+    /* Flags that the restores of the other members need too, or NULL. */
+    const char *shared_flags;
+    /* If it is not NULL, backup_restore adds its result to this object, and prints none. */
+    struct json_object *report;
 
     uint64_t bump_revision;
     bool skip_hash_check;

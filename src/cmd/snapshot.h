@@ -10,8 +10,7 @@ struct restore_request;
  * reports the new revision and how to start the member. */
 int snapshot_restore(const struct restore_request *request, struct errmsg *msg);
 
-/* Each returns an `enum exit_code`. */
+/* Returns an `enum exit_code`. */
 int status_run(const struct options *options);
-int restore_run(const struct options *options);
 
 #endif

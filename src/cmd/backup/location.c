@@ -217,16 +217,21 @@ struct replay_config location_replay_config(struct backup_location *location,
     };
 }
 
-json_object *backup_mark_json(struct backup_mark mark)
+void backup_mark_add_json(json_object *out, struct backup_mark mark)
 {
-    json_object *out = json_object_new_object();
-
     json_object_object_add(out, "index", json_object_new_uint64(mark.index));
     json_object_object_add(out, "revision",
                            json_object_new_uint64(mark.revision));
     json_object_object_add(
         out, "time",
         json_object_new_string(backup_time_text(mark.time_ms).text));
+}
+
+json_object *backup_mark_json(struct backup_mark mark)
+{
+    json_object *out = json_object_new_object();
+
+    backup_mark_add_json(out, mark);
     return out;
 }
 

@@ -22,7 +22,6 @@
 struct backup_restore {
     const struct restore_request *request;
     struct backup_options options;
-    bool prints_json;
     struct backup_location location;
     struct backup_target target;
     uint64_t bump; /* given by --bump-revision, or chosen after the replay */
@@ -266,12 +265,13 @@ static uint64_t restore_tolerance_ms(const struct backup_restore *r)
                : BACKUP_MARK_INTERVAL_MS;
 }
 
-static void print_restore_json(const struct backup_restore *r,
-                               const char *data_dir, const char *repeat)
+static void report_restore(const struct backup_restore *r, const char *data_dir,
+                           const char *repeat)
 {
     const struct backup_mark *at = &r->status.at;
-    json_object *out = backup_mark_json(*at);
+    json_object *out = r->request->report;
 
+    backup_mark_add_json(out, *at);
     json_object_object_add(out, "history",
                            backup_history_json(r->location.history->id));
     json_object_object_add(out, "toleranceMs",
@@ -282,7 +282,6 @@ static void print_restore_json(const struct backup_restore *r,
                            json_object_new_uint64(r->status.entries));
     json_object_object_add(out, "dataDir", json_object_new_string(data_dir));
     json_object_object_add(out, "repeatWith", json_object_new_string(repeat));
-    backup_json_print(out);
 }
 
 static void print_restore_text(const struct backup_restore *r,
@@ -315,10 +314,13 @@ static void print_restore_text(const struct backup_restore *r,
 static void print_restore(const struct backup_restore *r)
 {
     const struct backup_history *history = r->location.history;
+    const char *shared = r->request->shared_flags;
     char *data_dir = restore_data_dir(r->request);
-    char *repeat = mem_printf("--history %016" PRIx64 " --to-index %" PRIu64
-                              " --bump-revision %" PRIu64,
-                              history->id, r->status.at.index, r->bump);
+    char *repeat =
+        mem_printf("--history %016" PRIx64 " --to-index %" PRIu64
+                   " --bump-revision %" PRIu64 "%s%s",
+                   history->id, r->status.at.index, r->bump,
+                   shared != NULL ? " " : "", shared != NULL ? shared : "");
 
     if (r->status.at.revision + r->bump < history->head.revision)
         (void)fprintf(stderr,
@@ -334,24 +336,12 @@ static void print_restore(const struct backup_restore *r)
             "that "
             "revision, but its users, roles and leases are those of %s\n",
             r->target.value, backup_time_text(r->status.at.time_ms).text);
-    if (r->prints_json)
-        print_restore_json(r, data_dir, repeat);
+    if (r->request->report != NULL)
+        report_restore(r, data_dir, repeat);
     else
         print_restore_text(r, repeat);
     free(repeat);
     free(data_dir);
-}
-
-static int restore_and_print(struct backup_restore *r, struct errmsg *msg)
-{
-    struct restore_source source = {check_backup, build_from_backup, r};
-    int err = restore_member(r->request, &source, msg);
-
-    if (err == 0)
-        print_restore(r);
-    location_close(&r->location);
-    restore_later_close(&r->later);
-    return err;
 }
 
 int backup_restore(const struct restore_request *request,
@@ -360,23 +350,14 @@ int backup_restore(const struct restore_request *request,
 {
     struct backup_restore r = {
         .request = request, .options = *options, .target = target};
+    struct restore_source source = {check_backup, build_from_backup, &r};
+    int err;
 
     r.options.url = request->from;
-    return restore_and_print(&r, msg);
-}
-
-int backup_restore_run(const struct options *options)
-{
-    struct restore_request request =
-        restore_request_of(options, options->backup.url);
-    struct backup_restore r = {.request = &request, .options = options->backup};
-    struct errmsg msg = {""};
-
-    if (!print_knows_report(options->write_out))
-        return EXIT_BAD_USAGE;
-    r.prints_json = strcmp(options->write_out, "json") == 0;
-    if (flags_read_bump(options, &request.bump_revision, &msg) < 0 ||
-        location_read_target(options, &r.target, &msg) < 0)
-        return tool_misuse(msg.text);
-    return restore_and_print(&r, &msg) < 0 ? tool_fail(&msg) : EXIT_OK;
+    err = restore_member(request, &source, msg);
+    if (err == 0)
+        print_restore(&r);
+    location_close(&r.location);
+    restore_later_close(&r.later);
+    return err;
 }

@@ -77,9 +77,9 @@ static void print_restored(struct host_restore *r)
 {
     restore_release_stdout(r);
     (void)printf("%s is restored to revision %" PRIu64 "%s.\n",
-                 r->new->host.name, r->source_revision,
+                 r->new->host.name, r->next.source_revision,
                  r->site->has_service ? ", and is running" : "");
-    restore_report_dropped(r);
+    replacement_print_dropped(&r->next, stdout);
 }
 
 /* Without systemd, service_start_member prints the operator's next step. */
@@ -159,8 +159,8 @@ static int restore_first_host(struct host_restore *r, const char *source,
         restore_release_stdout(r);
         (void)printf("The source can be restored, to revision %" PRIu64
                      ". Nothing was changed.\n",
-                     r->source_revision);
-        restore_report_dropped(r);
+                     r->next.source_revision);
+        replacement_print_dropped(&r->next, stdout);
     } else if (err == 0) {
         err = replace_with_restored(r, timeout_s, msg);
     }
@@ -319,7 +319,7 @@ int cluster_restore_run(const struct options *options)
     struct host_restore r = {.site = &join.site,
                              .new = &join.new,
                              .options = *options,
-                             .replaces_cluster = true};
+                             .next.replaces_cluster = true};
     const char *source = NULL;
     int64_t timeout_s;
     int err;

@@ -20,34 +20,25 @@
 #include "chorad/data_dir.h"
 #include "chorad/store.h"
 #include "cmd/former_peers.h"
+#include "cmd/replacement.h"
 
 #define RESTORE_REVISION "restored-revision"
-#define RESTORE_NEW_DATA "restoring"
-#define RESTORE_NEW_WAL "restoring-wal"
-
-struct restore_later;
 
 struct host_restore {
     const struct site *site;
     struct new_host *new;
     /* backup.url is the location to which this host backs up, if any. */
     struct options options;
-    const char *wal_dir;   /* NULL: the WAL is in the data directory */
-    const char *quota;     /* --quota-backend-bytes of the member, or NULL */
-    bool replaces_cluster; /* false for `init --from` */
+    const char *wal_dir; /* NULL: the WAL is in the data directory */
+    const char *quota;   /* --quota-backend-bytes of the member, or NULL */
+    /* restore_read_old sets its fields about the old cluster, and restore_build its results. */
+    struct replacement next;
 
     /* The host's copy of the records (credentials.h); empty for `init --from`. */
     struct buf revocations;
 
-    /* Set by restore_read_old. */
-    uint64_t old_revision; /* the highest known one of the old cluster */
-    uint64_t old_history;
-
     /* Set by restore_build. */
     int build_fds[2]; /* RESTORE_NEW_DATA and RESTORE_NEW_WAL; 0: not open */
-    uint64_t source_revision;
-    uint64_t revision; /* at which this host enters the new cluster */
-    uint64_t replaced_history;
     bool had_authentication;
 
     /* Set by restore_hold_details. */
@@ -62,9 +53,6 @@ struct host_restore {
  * the caller has credentials, AWS_*. `o` borrows from `settings`. */
 void restore_take_s3_settings(const struct env_list *settings,
                               struct backup_options *o);
-/* Sets r->wal_dir, unless `dir` is NULL, empty or the default place. */
-int restore_take_wal_dir(struct host_restore *r, const char *dir,
-                         struct errmsg *msg);
 /* Takes the address, the WAL directory, the quota and the backup location from the host's
  * variables, which must outlive `r`. */
 int restore_take_settings(struct host_restore *r,
@@ -83,7 +71,7 @@ void restore_read_old_access(const struct host_restore *r,
  * site_enter. */
 uint64_t restore_read_revision(const struct host_restore *r);
 /* Fails if the cluster at `target` has no quorum, or lists this host's name or URL for a
- * member that has run. Sets *is_listed if it has any member at that URL. Sets r->revision.
+ * member that has run. Sets *is_listed if it has any member at that URL. Sets r->next.revision.
  * Unless this is a dry run, it passes this host's revocations on to that cluster. */
 int restore_check_target(struct host_restore *r,
                          const struct managed_token *target, bool *is_listed,
@@ -106,8 +94,6 @@ void restore_hold_details(struct host_restore *r);
 void restore_release_stdout(struct host_restore *r);
 /* Releases stdout, and prints the collected text under a heading. */
 void restore_print_details(struct host_restore *r);
-/* Prints how many revisions the source lacks, if that is known. */
-void restore_report_dropped(const struct host_restore *r);
 /* Prints the new revision, and the state of authentication and of the backup. */
 void restore_report(const struct host_restore *r);
 /* Names the settings of a rebuilt cluster that may differ from the lost cluster's. */

@@ -3,7 +3,6 @@
 
 #include "chorad/base/file.h"
 #include "chorad/identity.h"
-#include "chorad/wal.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -16,25 +15,11 @@ struct old_move {
 
 /* ---- the link to a separate WAL ---- */
 
-/* Old data that an operator has moved back meets a later cluster's WAL in --wal-dir. */
-static bool is_wal_of_store(const char *wal_dir, const char *old_data)
-{
-    struct identity of_store;
-    struct identity of_wal;
-    bool exists = false;
-
-    if (wal_exists(wal_dir, &exists, NULL) < 0 || !exists)
-        return false;
-    return identity_read_file(data_path(old_data, DATA_STORE).text, 0,
-                              &of_store, NULL) < 0 ||
-           identity_read_file(wal_dir, 0, &of_wal, NULL) < 0 ||
-           of_store.n == 0 || identity_is_related(&of_wal, &of_store);
-}
-
 static struct data_old_move host_move(const struct host_restore *r)
 {
     return (struct data_old_move){r->site->data_dir, r->wal_dir,
-                                  DATA_MOVER_CLUSTER_RESTORE, is_wal_of_store};
+                                  DATA_MOVER_CLUSTER_RESTORE,
+                                  replaced_is_wal_of_store};
 }
 
 static void link_old_wal(const struct host_restore *r, const char *name)
@@ -48,37 +33,16 @@ static void link_old_wal(const struct host_restore *r, const char *name)
 
 /* ---- the move ---- */
 
-static void print_old_part(const char *path)
-{
-    if (file_exists(path))
-        (void)printf("A part of the old data is in %s. Keep it as long as "
-                     "the rest.\n",
-                     path);
-}
-
 static void print_old_dirs(const struct old_move *move, const char *name)
 {
     const struct host_restore *r = move->r;
     struct data_path old_data = data_path(r->site->data_dir, name);
-    struct data_path old_wal =
-        data_path(data_wal_path(r->site->data_dir, r->wal_dir).text, name);
 
     link_old_wal(r, name);
-    if (file_exists(old_data.text))
-        (void)printf(
-            "The old data is in %s. Delete it when you no longer need it.\n",
-            old_data.text);
+    replaced_print_dirs(&move->layout, r->wal_dir, name, stdout);
     if (r->options.cluster.join == NULL && file_exists(old_data.text))
         (void)puts("To return to it, restore with that directory as --from, "
                    "and with --skip-hash-check.");
-    for (enum data_part part = 0; part < DATA_PARTS; part++) {
-        struct data_path dir =
-            data_member_aside_path(&move->layout, part, name);
-
-        if (!file_is_same(dir.text, old_wal.text))
-            print_old_part(dir.text);
-    }
-    print_old_part(old_wal.text);
 }
 
 /* An empty peers file keeps a member without data from founding a cluster, or from
@@ -86,12 +50,12 @@ static void print_old_dirs(const struct old_move *move, const char *name)
 static int record_restore(const struct host_restore *r, struct errmsg *msg)
 {
     const char *dir = r->site->dir;
-    char *revision = mem_printf("%" PRIu64 "\n", r->revision);
+    char *revision = mem_printf("%" PRIu64 "\n", r->next.revision);
     int err = managed_file_write(dir, RESTORE_REVISION, revision, msg);
 
     if (err == 0)
         err = former_peers_save(dir, msg);
-    if (err == 0 && r->replaces_cluster)
+    if (err == 0 && r->next.replaces_cluster)
         err = managed_file_write(dir, FORMER_PEERS_CHECK, "", msg);
     if (err == 0)
         err = managed_file_write(dir, MANAGED_PEERS, "", msg);

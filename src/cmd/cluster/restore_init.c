@@ -51,8 +51,9 @@ int restore_founder(const struct site *site, struct new_host *new,
         return 0;
     (void)env_file_read(site->settings, &settings, NULL);
     restore_take_s3_settings(&settings, &r.options.backup);
-    err =
-        restore_take_wal_dir(&r, env_list_get(&new->settings, "wal-dir"), msg);
+    err = replaced_find_wal_dir(site->data_dir,
+                                env_list_get(&new->settings, "wal-dir"),
+                                &r.wal_dir, msg);
     if (err == 0)
         err = restore_prepare_dirs(&r, msg);
     if (err == 0)

@@ -1,7 +1,6 @@
 /* Examines the member that a restore replaces, and the cluster that --join enters. */
 #include "restore.h"
 
-#include "chorad/auth.h"
 #include "chorad/base/log.h"
 #include "chorad/base/url_compare.h"
 #include "chorad/identity.h"
@@ -73,32 +72,20 @@ bool restore_member_is_running(const struct host_restore *r)
 
 uint64_t restore_read_revision(const struct host_restore *r)
 {
-    const struct options at = {.data_dir = r->site->data_dir};
     const struct managed_host *host = &r->new->host;
-    struct errmsg ignored = {""};
     struct admin *admin;
-    struct place place;
-    int64_t revision = 0;
+    uint64_t revision = 0;
 
-    if (restore_member_is_running(r)) {
-        if (open_host_admin(r, host->address, host->port, &admin, NULL) == 0)
-            revision = (int64_t)ask_member_revision(admin);
-        admin_close(admin);
-        return (uint64_t)revision;
-    }
-    /* Opening a store would create a missing file. */
-    if (!store_is_file(data_path(at.data_dir, DATA_STORE "/data.mdb").text))
-        return 0;
-    if (place_open(&place, &at, &ignored) < 0 ||
-        restore_newest_revision(place.store, &revision, NULL) < 0)
-        revision = 0;
-    place_close(&place);
-    return (uint64_t)revision;
+    if (!restore_member_is_running(r))
+        return replaced_read_revision(r->site->data_dir);
+    if (open_host_admin(r, host->address, host->port, &admin, NULL) == 0)
+        revision = ask_member_revision(admin);
+    admin_close(admin);
+    return revision;
 }
 
 void restore_read_old(struct host_restore *r)
 {
-    const char *data_dir = r->site->data_dir;
     struct identity old;
     struct buf text = {0};
     uint64_t restored;
@@ -107,18 +94,15 @@ void restore_read_old(struct host_restore *r)
     log_set_level(LOG_FATAL);
     if (site_enter(r->site, NULL) < 0)
         return;
-    if (identity_read_file(data_wal_path(data_dir, r->wal_dir).text, 0, &old,
-                           NULL) < 0)
-        (void)identity_read_file(data_path(data_dir, DATA_STORE).text, 0, &old,
-                                 NULL);
+    replaced_read_identity(r->site->data_dir, r->wal_dir, &old);
     (void)managed_file_read(r->site->dir, RESTORE_REVISION, &text, NULL);
     restored = strtoull((const char *)text.data, NULL, 10);
     buf_close(&text);
     revision = restore_read_revision(r);
     site_leave();
-    r->old_history = old.history;
-    r->old_revision =
-        MAX(MAX(r->old_revision, old.revision), MAX(restored, revision));
+    r->next.old_history = old.history;
+    r->next.old_revision =
+        MAX(MAX(r->next.old_revision, old.revision), MAX(restored, revision));
 }
 
 /* A member that has stopped just after a revocation has not copied it to the host's file. The
@@ -126,23 +110,9 @@ void restore_read_old(struct host_restore *r)
 void restore_read_old_access(const struct host_restore *r,
                              struct restore_later *later)
 {
-    const struct options at = {.data_dir = r->site->data_dir};
-    struct errmsg ignored = {""};
-    struct place place;
-    struct auth *auth;
-
     buf_append(&later->records, r->revocations.data, r->revocations.len);
-    if (restore_member_is_running(r))
-        return;
-    log_set_level(LOG_FATAL);
-    if (place_open_existing(&place, &at, &ignored) == 0 &&
-        auth_open(place.store, NULL, AUTH_COST_DEFAULT, &auth, &ignored) == 0) {
-        restore_list_records(auth, &later->records);
-        restore_later_add_users(later, auth);
-        auth_close(auth);
-    }
-    place_close(&place);
-    log_set_level(LOG_ERROR);
+    if (!restore_member_is_running(r))
+        replaced_read_access(r->site->data_dir, later);
 }
 
 /* ---- the cluster to join ---- */
@@ -195,7 +165,7 @@ int restore_check_target(struct host_restore *r,
     if (err == 0)
         err = admin_members(admin, &list, msg);
     if (err == 0)
-        r->revision = ask_member_revision(admin);
+        r->next.revision = ask_member_revision(admin);
     *is_listed = err == 0 && lists_own_url(host, list, &is_taken);
     if (err == 0 && !is_taken && !r->options.cluster.dry_run)
         err = pass_old_access(r, admin, msg);

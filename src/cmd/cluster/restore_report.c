@@ -43,29 +43,9 @@ void restore_print_details(struct host_restore *r)
     r->details_len = 0;
 }
 
-void restore_report_dropped(const struct host_restore *r)
-{
-    uint64_t count = r->old_revision - r->source_revision;
-
-    if (r->old_revision <= r->source_revision)
-        return;
-    (void)printf("The cluster had reached revision %" PRIu64 ", so ",
-                 r->old_revision);
-    /* A larger difference may come from an earlier restore. */
-    if (count < DEFAULT_REVISION_STEP)
-        (void)printf("the restore drops at least %" PRIu64 " revision(s).\n",
-                     count);
-    else
-        (void)puts("the restore drops all later writes, including those since "
-                   "an earlier restore.");
-}
-
 void restore_report(const struct host_restore *r)
 {
-    if (r->options.backup.bump_revision == NULL)
-        (void)printf("The new cluster starts at revision %" PRIu64
-                     "; earlier revisions are compacted.\n",
-                     r->revision);
+    replacement_print_revision(&r->next, stdout);
     (void)puts(
         r->had_authentication
             ? "Authentication is on, with the source's users and roles."
@@ -77,13 +57,7 @@ void restore_report(const struct host_restore *r)
             "Warning: this cluster has no backup. Unless this is a drill, run "
             "\"chorad cluster set backup-url=URL\" on every host.\n",
             stderr);
-    else if (r->replaced_history != 0)
-        (void)printf("It backs up to %s, where it replaces history %016" PRIx64
-                     ". That history stays available with --history.\n",
-                     r->options.backup.url, r->replaced_history);
-    else
-        (void)printf("It backs up to %s, in a new history.\n",
-                     r->options.backup.url);
+    replacement_print_backup(&r->next, stdout);
 }
 
 /* Operators often change these settings, and clients or restores depend on them. */

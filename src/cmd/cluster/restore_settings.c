@@ -4,8 +4,6 @@
 #include "chorad/base/url.h"
 #include "chorad/data_dir.h"
 
-#include <fnmatch.h>
-#include <limits.h>
 #include <stdlib.h>
 
 static const char *nonempty_setting(const struct env_list *settings,
@@ -69,53 +67,14 @@ static int take_peer_address(struct host_restore *r, const char *text,
     return err;
 }
 
-/* Returns the rest of `path` from the name `member` on, or NULL if it leads elsewhere. */
-static const char *path_in_member(const char *data_dir, const char *path)
-{
-    size_t len = strlen(data_dir);
-    const char *rest;
-
-    if (strncmp(path, data_dir, len) != 0)
-        return NULL;
-    rest = path + len + strspn(path + len, "/");
-    return rest > path && rest[-1] == '/' &&
-                   fnmatch(DATA_MEMBER "?(/*)", rest, FNM_EXTMATCH) == 0
-               ? rest
-               : NULL;
-}
-
-int restore_take_wal_dir(struct host_restore *r, const char *dir,
-                         struct errmsg *msg)
-{
-    char real_data_dir[PATH_MAX];
-    char real_dir[PATH_MAX];
-    const char *rest;
-
-    if (dir == NULL || dir[0] == '\0')
-        return 0;
-    rest = path_in_member(r->site->data_dir, dir);
-    if (rest == NULL && realpath(r->site->data_dir, real_data_dir) != NULL &&
-        realpath(dir, real_dir) != NULL)
-        rest = path_in_member(real_data_dir, real_dir);
-    if (rest == NULL)
-        r->wal_dir = dir;
-    else if (fnmatch(DATA_MEMBER "+(/)wal*(/)", rest, FNM_EXTMATCH) != 0)
-        return err_set(
-            msg, ERR_INVALID,
-            "the WAL directory %s is in the data directory's " DATA_MEMBER
-            ", which a restore replaces; stop the member, move any WAL files "
-            "to " DATA_WAL ", and remove the setting wal-dir",
-            dir);
-    return 0;
-}
-
 int restore_take_settings(struct host_restore *r,
                           const struct env_list *settings, struct errmsg *msg)
 {
     const char *peer_url =
         nonempty_setting(settings, "ETCD_INITIAL_ADVERTISE_PEER_URLS");
-    int err =
-        restore_take_wal_dir(r, env_list_get(settings, "ETCD_WAL_DIR"), msg);
+    int err = replaced_find_wal_dir(r->site->data_dir,
+                                    env_list_get(settings, "ETCD_WAL_DIR"),
+                                    &r->wal_dir, msg);
 
     if (err < 0)
         return err;

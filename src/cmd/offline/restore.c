@@ -265,6 +265,7 @@ static struct identity restored_identity(const struct restore *r)
 {
     return (struct identity){.origin = r->edits.origin,
                              .restored_sum = r->store_sum,
+                             .restored_ms = r->edits.restored_ms,
                              .parent = r->edits.parent,
                              .parent_index = r->edits.parent_index,
                              .backup_url = r->edits.backup_url};
@@ -528,6 +529,8 @@ int restore_member(const struct restore_request *request,
     }
     if (err == 0)
         err = restore_all(&r);
+    if (err == 0 && request->hook != NULL && request->hook->install != NULL)
+        err = request->hook->install(request->hook->arg, msg);
     close_restore(&r);
     return err;
 }

@@ -145,10 +145,6 @@ static void announce_added(struct auth *auth, struct bytes added)
             latest_ms = MAX(latest_ms, revocation.number);
     }
     auth_outdate_lost_tokens(auth, MIN(latest_ms, AUTH_REVISION_MAX));
-    (void)fputs("The restore of each member must add the same revocations, or "
-                "the members refuse each other. Repeat a restore that warns "
-                "that it cannot check the end of the backup.\n",
-                stderr);
 }
 
 int restore_open_auth(struct store *store, struct auth **out,
@@ -165,12 +161,13 @@ int restore_open_auth(struct store *store, struct auth **out,
     return err;
 }
 
-/* The records of certificates are left out, because they change with each renewal, and so
- * between the restores of two members. */
+/* The records of certificates are left out if each member is restored, because they change with
+ * each renewal, and so between two restores. */
 int restore_keep_later(struct store *store, struct restore_edits *edits,
                        struct errmsg *msg)
 {
     const struct buf *known = &edits->later->records;
+    bool is_only_restore = edits->restored_ms != 0;
     struct buf safe = {0};
     struct auth *auth;
     struct buf added = {0};
@@ -178,14 +175,22 @@ int restore_keep_later(struct store *store, struct restore_edits *edits,
 
     if (err < 0)
         return err;
+    if (is_only_restore)
+        auth_outdate_lost_tokens(auth, edits->restored_ms);
     restore_choose_safe(auth, bytes_of(known->data, known->len), &safe);
-    err = restore_keep_records(auth, bytes_of(safe.data, safe.len), false,
-                               &added);
+    err = restore_keep_records(auth, bytes_of(safe.data, safe.len),
+                               is_only_restore, &added);
     buf_close(&safe);
     if (err == 0 && added.len > 0) {
         announce_added(auth, bytes_of(added.data, added.len));
         edits->origin ^= crc32c(0, added.data, added.len);
     }
+    if (err == 0 && added.len > 0 && !is_only_restore)
+        (void)fputs(
+            "The restore of each member must add the same revocations, or "
+            "the members refuse each other. Repeat a restore that warns "
+            "that it cannot check the end of the backup.\n",
+            stderr);
     buf_close(&added);
     auth_close(auth);
     return err < 0 ? err_set(msg, err, "cannot add the later revocations: %s",

@@ -72,18 +72,3 @@ int snapshot_restore(const struct restore_request *request, struct errmsg *msg)
     }
     return err;
 }
-
-int restore_run(const struct options *options)
-{
-    struct restore_request request =
-        restore_request_of(options, options->args[0]);
-    struct errmsg msg = {""};
-
-    if ((options->bump_revision > 0) != options->mark_compacted) {
-        (void)fputs("Error: --bump-revision and --mark-compacted must be used "
-                    "together\n",
-                    stderr);
-        return EXIT_BAD_USAGE;
-    }
-    return snapshot_restore(&request, &msg) < 0 ? tool_fail(&msg) : EXIT_OK;
-}

@@ -19,6 +19,7 @@
 #include "cmd/history.h"
 #include "cmd/member_settings.h"
 #include "cmd/recover.h"
+#include "cmd/restore_commands.h"
 #include "cmd/snapshot.h"
 #include "cmd/space.h"
 
@@ -155,16 +156,17 @@ const struct command tool_commands[] = {
      "revision, number of keys, size and storage version, as etcdutl does.",
      status_run},
     {"snapshot restore", "<file or data directory>", 1, 1,
-     F_DATA_DIR | F_WAL_DIR | F_MEMBER | F_RESTORE | F_PROGRESS | F_ETCDUTL |
-         F_NO_OUTPUT,
+     F_DATA_DIR | F_WAL_DIR | F_MEMBER | F_RESTORE | F_DECRYPT | F_PROGRESS |
+         F_ETCDUTL | F_NO_OUTPUT,
      "create the data directory of a new member from a snapshot file",
      "Run it once for each member of the new cluster, with the same file\n"
      "and the same --initial-cluster. The data directory must be new or\n"
      "empty. If the member has a --wal-dir, move its contents away and pass\n"
      "it too. If the command is interrupted, run it again.\n"
      "With --skip-hash-check, the source can be a stopped member's data\n"
-     "directory or its data.mdb, even if the WAL is lost. It is not changed.",
-     restore_run},
+     "directory or its data.mdb, even if the WAL is lost. It is not "
+     "changed.\n" RESTORE_MEMBER_HELP,
+     snapshot_restore_run},
     {"backup list", "", 0, 0, F_BACKUP | F_REPORT_OUT,
      "show the times and revisions that a continuous backup can restore",
      "Reads only the names of the objects, and needs no private key.\n"
@@ -187,7 +189,8 @@ const struct command tool_commands[] = {
      "prints the flags that give the other members the same state; members\n"
      "with different states refuse each other. The data directory must be\n"
      "new or empty. If the member has a --wal-dir, move its contents away and\n"
-     "pass it too. If the command is interrupted, run it again.",
+     "pass it too. If the command is interrupted, run it "
+     "again.\n" RESTORE_MEMBER_HELP,
      backup_restore_run},
     {"backup prune", "", 0, 0,
      F_BACKUP | F_HISTORY | F_PRUNE | F_DRY_RUN | F_REPORT_OUT | F_PROGRESS,

@@ -5,6 +5,7 @@
 #include "chorad/app.h"
 #include "chorad/base/file.h"
 #include "cmd/restore.h"
+#include "cmd/restore_commands.h"
 
 #include <stdlib.h>
 
@@ -19,8 +20,10 @@ int tool_run_in_image(const struct command *command, struct options options)
     int status;
 
     /* "snapshot restore" and "backup restore", which have F_MEMBER, use a
-     * default if --data-dir is missing. */
-    if (options.data_dir == NULL && (command->flags & F_MEMBER) == 0)
+     * default if --data-dir is missing. If they act for a member, they do all of this
+     * themselves. */
+    if ((command->flags & F_MEMBER) != 0 ? restore_find_member(&options) != NULL
+                                         : options.data_dir == NULL)
         return command->run(&options);
     request = restore_request_of(&options, NULL);
     given = (command->flags & F_MEMBER) != 0 ? restore_data_dir(&request)

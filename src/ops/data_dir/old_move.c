@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -111,6 +112,18 @@ static bool is_name_taken(const struct data_old_move *move,
     return is_taken;
 }
 
+/* The member's user must be able to see the mark that root leaves. */
+static int make_old_dir(const char *data_dir, const char *old,
+                        struct errmsg *msg)
+{
+    struct stat owner;
+    int err = file_make_dirs(old, msg);
+
+    if (err == 0 && geteuid() == 0 && stat(data_dir, &owner) == 0)
+        (void)!lchown(old, owner.st_uid, owner.st_gid);
+    return err;
+}
+
 int data_old_move_aside(const struct data_old_move *move,
                         struct data_old_name *name, struct errmsg *msg)
 {
@@ -129,10 +142,10 @@ int data_old_move_aside(const struct data_old_move *move,
         now++;
     } while (is_name_taken(move, &layout, name->text));
     old = data_path(move->data_dir, name->text);
-    err = file_make_dirs(old.text, msg);
+    err = make_old_dir(move->data_dir, old.text, msg);
     if (err == 0)
         err = file_write_atomic(data_path(old.text, DATA_NAME_INCOMPLETE).text,
-                                mover, strlen(mover), 0600, msg);
+                                mover, strlen(mover), 0644, msg);
     return err < 0 ? err : finish_move(move, &layout, name->text, msg);
 }
 
