@@ -80,6 +80,8 @@ struct options {
     struct cluster_options cluster;
     /* The member in whose environment the command runs, or NULL; see cmd/member_settings.h. */
     const struct member_settings *member;
+    /* That member's client URL if it replaces the default of `endpoints`, or NULL. */
+    const char *member_endpoint;
     const char *data_dir;
     const char *wal_dir;
     const char *to;

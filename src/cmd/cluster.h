@@ -14,9 +14,6 @@ int cluster_remove_run(const struct options *options);
 int cluster_set_run(const struct options *options);
 int cluster_rotate_ca_run(const struct options *options);
 int cluster_set_address_run(const struct options *options);
-int cluster_backup_list_run(const struct options *options);
-int cluster_backup_verify_run(const struct options *options);
-int cluster_undo_run(const struct options *options);
 int cluster_restore_run(const struct options *options);
 
 /* For numbered members, such as the pods of the Helm chart. */

@@ -16,8 +16,8 @@ struct tool_connection {
 int tool_connection_init(struct tool_connection *connection,
                          const struct options *options, struct errmsg *msg);
 /* The same for a command with F_OWN_MEMBER. It uses a managed member's admin certificate
- * with --dir, or if that member listens at the default endpoint and no endpoints or TLS
- * settings are given. Prints an error, and returns an `enum exit_code`. */
+ * with --dir. If neither flags nor a member's settings have given an endpoint or TLS files, it
+ * tries that of /etc/chorad at the default endpoint. Prints an error, and returns an `enum exit_code`. */
 int tool_connection_find(struct tool_connection *connection,
                          const struct options *options);
 /* The same, but uses this host's admin certificate even if its member does not respond, unless

@@ -47,6 +47,15 @@ void member_settings_free(struct member_settings *member);
 int member_settings_check(const struct member_settings *member,
                           struct errmsg *msg);
 
+/* Gives the command the directories, backup location, endpoint, TLS files and CA of
+ * options->member that its flags leave out, and announces them in one line. The texts belong to
+ * the member or to `arena`. It fails only if the command needs a data directory from invalid
+ * settings. It leaves out the commands that create a member or set up a host, which take their
+ * values themselves. */
+int member_settings_complete(const struct command *command,
+                             struct options *options, struct arena *arena,
+                             struct errmsg *msg);
+
 /* Returns options->member, or NULL if --data-dir or --name names another member. */
 const struct member_settings *member_settings_of(const struct options *options);
 
@@ -56,8 +65,11 @@ void member_settings_announce(const struct member_settings *member,
                               const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* If `backup` has no URL, takes the member's with its S3 settings, and announces that. It also
+/* If `backup` has no URL, takes the member's with its S3 settings, and returns true. It also
  * exports the AWS_* and proxy variables of a settings file. `member` may be NULL. */
+bool member_settings_fill_backup(const struct member_settings *member,
+                                 struct backup_options *backup);
+/* The same, but announces it. */
 void member_settings_take_backup(const struct member_settings *member,
                                  struct backup_options *backup);
 

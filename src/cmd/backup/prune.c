@@ -6,6 +6,7 @@
 #include "chorad/base/defaults.h"
 #include "chorad/base/size.h"
 #include "chorad/base/units.h"
+#include "cmd/member_settings.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -26,6 +27,17 @@ static int parse_retention(const char *text, uint64_t *retention_ms,
     return 0;
 }
 
+/* The member's setting can be newer than the retention that its latest base records. */
+static uint64_t member_retention_ms(const struct options *options)
+{
+    const struct member_settings *member = options->member;
+
+    if (member == NULL || options->backup.url != member->config.backup.url ||
+        !config_is_set(&member->config, "backup-retention"))
+        return NOT_GIVEN;
+    return backup_retention_ms((uint64_t)member->config.backup.retention_ns);
+}
+
 static int read_retention(const struct options *options, uint64_t *retention_ms,
                           struct errmsg *msg)
 {
@@ -33,7 +45,7 @@ static int read_retention(const struct options *options, uint64_t *retention_ms,
                            ? options->backup.retention
                            : getenv("ETCD_BACKUP_RETENTION");
 
-    *retention_ms = NOT_GIVEN;
+    *retention_ms = member_retention_ms(options);
     return text == NULL || text[0] == '\0'
                ? 0
                : parse_retention(text, retention_ms, msg);

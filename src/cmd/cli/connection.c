@@ -1,11 +1,11 @@
-/* Validates etcdctl's connection flags, and finds their defaults on a managed host. */
+/* Validates etcdctl's connection flags, and finds a managed host's admin certificate. */
 #include "cmd/connection.h"
 
-#include "chorad/base/defaults.h"
 #include "chorad/base/file.h"
 #include "chorad/base/trim.h"
 #include "chorad/base/units.h"
 #include "chorad/managed.h"
+#include "cmd/member_settings.h"
 #include "rpc_maintenance.pb-c.h"
 
 #include <errno.h>
@@ -81,7 +81,11 @@ int tool_connection_init(struct tool_connection *connection,
                    .skip_verify = options->insecure_skip_tls_verify,
                    .keepalive_timeout_ns = KEEPALIVE_TIMEOUT_NS,
                    .max_response_bytes = RESPONSE_BYTES_MAX}};
-    err = split_endpoints(connection, options->endpoints, msg);
+    err = split_endpoints(connection,
+                          options->member_endpoint != NULL
+                              ? options->member_endpoint
+                              : options->endpoints,
+                          msg);
     if (err == 0)
         err = flags_read_duration("--dial-timeout", options->dial_timeout, 1,
                                   &connection->config.connect_timeout_ns, msg);
@@ -172,10 +176,12 @@ bool tool_is_from_flag(const char *value, const char *variable)
            value != getenv(variable);
 }
 
+/* A managed host whose settings are lost or invalid still has its cluster directory. */
 static bool may_use_host(const struct tool_connection *connection,
                          const struct options *options)
 {
     return options->endpoints == tool_default_endpoints &&
+           options->member_endpoint == NULL &&
            !client_config_has_tls(&connection->config) &&
            file_exists(MANAGED_DEFAULT_DIR);
 }
@@ -203,14 +209,10 @@ int tool_connection_find(struct tool_connection *connection,
                : EXIT_OK;
 }
 
-static bool settings_name_cluster_dir(void)
+static bool settings_name_cluster_dir(const struct member_settings *member)
 {
-    struct env_list variables = {0};
-    bool names = env_file_read(DEFAULT_SETTINGS_FILE, &variables, NULL) == 0 &&
-                 env_list_get(&variables, "ETCD_CLUSTER_DIR") != NULL;
-
-    env_list_close(&variables);
-    return names;
+    return member != NULL &&
+           env_list_get(&member->file_variables, "ETCD_CLUSTER_DIR") != NULL;
 }
 
 #define DEFAULT_ENDPOINT_PORT 2379
@@ -234,7 +236,8 @@ int tool_connection_find_host(struct tool_connection *connection,
     char *url;
 
     if (code != EXIT_OK || !may_use_host(connection, options) ||
-        (!settings_name_cluster_dir() && default_port_is_open()) ||
+        (!settings_name_cluster_dir(options->member) &&
+         default_port_is_open()) ||
         access(MANAGED_DEFAULT_DIR "/admin.key", R_OK) != 0)
         return code;
     url = managed_host_read(MANAGED_DEFAULT_DIR, &host, NULL) == 0

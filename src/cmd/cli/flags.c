@@ -21,7 +21,8 @@ const char tool_default_endpoints[] = "127.0.0.1:2379";
 
 const struct flag_info tool_flags[] = {
     {F_DATA_DIR, "data-dir", 0, FLAG_IS_TEXT, AT(data_dir), "DIR", NULL,
-     "The member's data directory."},
+     "The member's data directory. In a member's environment, chorad takes\n"
+     "the default from its settings."},
     {F_WAL_DIR, "wal-dir", 0, FLAG_IS_TEXT, AT(wal_dir), "DIR", NULL,
      "The WAL directory. By default, the WAL is in the data directory."},
     {F_TO, "to", 0, FLAG_IS_TEXT, AT(to), "DIR", NULL,
@@ -73,11 +74,12 @@ const struct flag_info tool_flags[] = {
     {F_APP_REVOKE, "check", 0, FLAG_IS_BOOL, AT(check), NULL, NULL,
      "Revoke nothing. Check that all members enforce the latest revocation."},
     {F_APP_ISSUE, "out", 0, FLAG_IS_TEXT, AT(folder), "DIR", NULL,
-     "The application's folder. The default is its name."},
+     "The application's folder. The default is its name, in $CHORAD_APP_DIR\n"
+     "if that is set."},
     {F_APP_ISSUE, "days", 0, FLAG_IS_NUMBER, AT(days), "N", "365",
      "Validity of the certificate in days."},
     {F_APP_ISSUE, "ca-dir", 0, FLAG_IS_TEXT, AT(ca_dir), "DIR", NULL,
-     "Directory of ca.pem and ca.key, for a cluster that is not managed."},
+     "Directory of ca.pem and ca.key. The default is that of the member's CA."},
     {F_CERTS, "out", 0, FLAG_IS_TEXT, AT(out), "DIR", "certs",
      "Directory of the certificates."},
     {F_CERTS_MEMBERS, "members", 0, FLAG_IS_TEXT, AT(members), "NAME,...",
@@ -98,7 +100,7 @@ const struct flag_info tool_flags[] = {
      "in milliseconds, do not cover. Use it if the cluster cannot be asked."},
     {F_CA_DIR, "ca-dir", 0, FLAG_IS_TEXT, AT(ca_dir), "DIR", NULL,
      "Directory of ca.pem and ca.key. The default is --out if it has them, or\n"
-     "else /etc/chorad/cluster."},
+     "else that of the member's CA."},
     {F_INIT | F_JOIN, "name", 0, FLAG_IS_TEXT, AT(cluster.name), "NAME", NULL,
      "Name of this member. For init, the default is the host's name. For "
      "join,\n"
@@ -192,7 +194,7 @@ const struct flag_info tool_flags[] = {
     {F_BACKUP, "backup-url", 0, FLAG_IS_TEXT, AT(backup.url), "URL", NULL,
      "The backup location: file:///dir or s3://bucket/prefix. This flag and\n"
      "the S3 flags default to the server's variables, such as "
-     "ETCD_BACKUP_URL."},
+     "ETCD_BACKUP_URL,\nand then to the member's settings."},
     {F_BACKUP, "backup-s3-endpoint", 0, FLAG_IS_TEXT, AT(backup.s3_endpoint),
      "URL", NULL,
      "URL of an S3-compatible server. The default is that of the AWS "
@@ -228,8 +230,8 @@ const struct flag_info tool_flags[] = {
     {F_PRUNE, "backup-retention", 0, FLAG_IS_TEXT, AT(backup.retention),
      "DURATION", NULL,
      "How far back a restore stays possible; 0 keeps everything. The default\n"
-     "is ETCD_BACKUP_RETENTION, or else the retention that the members\n"
-     "recorded, or else 7d."},
+     "is ETCD_BACKUP_RETENTION or the member's setting, or else the retention\n"
+     "that the members recorded, or else 7d."},
     {F_RESIZE, "remove-only", 0, FLAG_IS_BOOL, AT(remove_only), NULL, NULL,
      "Remove the surplus members, but add and promote none."},
     {F_RESIZE, "best-effort", 0, FLAG_IS_BOOL, AT(best_effort), NULL, NULL,
@@ -262,13 +264,14 @@ const struct flag_info tool_flags[] = {
      "simple", "Output format."},
     {F_OWN_MEMBER, "dir", 0, FLAG_IS_TEXT, AT(cluster.dir), "DIR", NULL,
      "Connect as an administrator to the managed member that was set up with\n"
-     "this --dir. The member in /etc/chorad needs no flag if it listens at "
-     "the\n"
-     "default endpoint, and no endpoints or TLS settings are given."},
+     "this --dir. The member in /etc/chorad needs no flag if no endpoints or\n"
+     "TLS settings are given."},
     {F_CONNECTION, "endpoints", 0, FLAG_IS_TEXT, AT(endpoints), "URL,...",
      tool_default_endpoints,
      "Client URLs of the cluster. This flag and the following ones default to\n"
-     "etcdctl's variables, such as ETCDCTL_ENDPOINTS."},
+     "etcdctl's variables, such as ETCDCTL_ENDPOINTS, and then to the "
+     "member's\n"
+     "settings."},
     {F_CONNECTION, "cacert", 0, FLAG_IS_TEXT, AT(cacert), "FILE", NULL,
      "CA certificates that verify the servers."},
     {F_CONNECTION, "cert", 0, FLAG_IS_TEXT, AT(cert), "FILE", NULL,

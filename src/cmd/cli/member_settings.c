@@ -69,7 +69,7 @@ static void take_text(const char **option, const char *setting)
         *option = setting;
 }
 
-void member_settings_take_backup(const struct member_settings *member,
+bool member_settings_fill_backup(const struct member_settings *member,
                                  struct backup_options *backup)
 {
     const struct config_backup *own =
@@ -82,7 +82,7 @@ void member_settings_take_backup(const struct member_settings *member,
 
     if (own == NULL || own->url[0] == '\0' ||
         (backup->url != NULL && backup->url[0] != '\0' && !is_inherited))
-        return;
+        return false;
     backup->url = own->url;
     take_text(&backup->s3_endpoint, own->s3_endpoint);
     take_text(&backup->s3_region, own->s3_region);
@@ -93,5 +93,12 @@ void member_settings_take_backup(const struct member_settings *member,
         backup->s3_unconditional_writes |= own->s3_unconditional_writes;
     }
     member_settings_export_s3_variables(&member->file_variables);
-    member_settings_announce(member, "the backup location");
+    return true;
+}
+
+void member_settings_take_backup(const struct member_settings *member,
+                                 struct backup_options *backup)
+{
+    if (member_settings_fill_backup(member, backup))
+        member_settings_announce(member, "the backup location");
 }

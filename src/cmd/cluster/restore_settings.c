@@ -3,6 +3,7 @@
 
 #include "chorad/base/url.h"
 #include "chorad/data_dir.h"
+#include "cmd/member_settings.h"
 
 #include <stdlib.h>
 
@@ -30,8 +31,6 @@ void restore_take_s3_settings(const struct env_list *settings,
         {"ETCD_BACKUP_S3_UNCONDITIONAL_WRITES", NULL,
          &o->s3_unconditional_writes},
     };
-    bool has_credentials =
-        getenv("AWS_ACCESS_KEY_ID") != NULL || getenv("AWS_PROFILE") != NULL;
 
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
         const char *value = nonempty_setting(settings, fields[i].name);
@@ -41,11 +40,7 @@ void restore_take_s3_settings(const struct env_list *settings,
         else if (value != NULL && *fields[i].text == NULL)
             *fields[i].text = value;
     }
-    for (size_t i = 0; i < settings->count; i++)
-        if ((strncmp(settings->items[i].name, "AWS_", 4) == 0 &&
-             !has_credentials) ||
-            strcasestr(settings->items[i].name, "_proxy") != NULL)
-            (void)setenv(settings->items[i].name, settings->items[i].value, 0);
+    member_settings_export_s3_variables(settings);
 }
 
 static int take_peer_address(struct host_restore *r, const char *text,

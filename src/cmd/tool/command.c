@@ -1,7 +1,6 @@
 /* Defines the commands and dispatches the command line to one of them. */
 #include "internal.h"
 
-#include "chorad/base/defaults.h"
 #include "chorad/base/log.h"
 #include "chorad/base/quote.h"
 #include "chorad/base/spelling.h"
@@ -22,6 +21,7 @@
 #include "cmd/restore_commands.h"
 #include "cmd/snapshot.h"
 #include "cmd/space.h"
+#include "cmd/undo.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -169,9 +169,8 @@ const struct command tool_commands[] = {
      snapshot_restore_run},
     {"backup list", "", 0, 0, F_BACKUP | F_REPORT_OUT,
      "show the times and revisions that a continuous backup can restore",
-     "Reads only the names of the objects, and needs no private key.\n"
-     "The default location is the one in " DEFAULT_SETTINGS_FILE ".",
-     cluster_backup_list_run},
+     "Reads only the names of the objects, and needs no private key.",
+     backup_list_run},
     {"backup verify", "", 0, 0,
      F_BACKUP | F_HISTORY | F_DECRYPT | F_VERIFY | F_DRY_RUN | F_REPORT_OUT |
          F_PROGRESS,
@@ -179,7 +178,7 @@ const struct command tool_commands[] = {
      "Restores each base in $TMPDIR, which needs twice the database's size,\n"
      "replays the log after it and records the success in the location. Exit\n"
      "status: 0 no problems, 1 the check could not run, 3 problems found.",
-     cluster_backup_verify_run},
+     backup_verify_run},
     {"backup restore", "", 0, 0,
      F_BACKUP | F_HISTORY | F_DECRYPT | F_TARGET | F_BACKUP_RESTORE |
          F_DATA_DIR | F_WAL_DIR | F_MEMBER | F_REPORT_OUT | F_PROGRESS,
@@ -276,10 +275,10 @@ const struct command tool_commands[] = {
      "revert puts as well, add --until-revision or --overwrite. Without "
      "--yes,\n"
      "it only lists the changes. If it is interrupted, run it again.\n"
-     "A compacted revision and --to-time need a continuous backup: this\n"
-     "host's, or --backup-url. \"chorad history\" finds the revision.\n"
+     "A compacted revision and --to-time need a continuous backup: the\n"
+     "member's, or --backup-url. \"chorad history\" finds the revision.\n"
      "Exit status: 0 success, 1 failure, 3 some keys were skipped.",
-     cluster_undo_run},
+     undo_command_run},
     {"doctor", "", 0, 0,
      F_DATA_DIR | F_WAL_DIR | F_REPORT_OUT | F_CONNECTION | F_OWN_MEMBER |
          F_DOCTOR,
@@ -491,12 +490,32 @@ static int report_argument_count(const struct command *command,
     return EXIT_BAD_USAGE;
 }
 
+static int run_for_member(const struct command *command,
+                          struct options *options, bool as_etcdutl)
+{
+    struct member_settings *member = NULL;
+    struct errmsg msg = {""};
+    struct arena arena = {0};
+    int code;
+
+    if (!as_etcdutl &&
+        (command->flags & (F_DATA_DIR | F_BACKUP | F_CONNECTION)) != 0)
+        options->member = member = member_settings_find(options->cluster.dir);
+    if (member_settings_complete(command, options, &arena, &msg) < 0)
+        code = tool_fail(&msg);
+    else if (config_in_image(environ))
+        code = tool_run_in_image(command, *options);
+    else
+        code = command->run(options);
+    arena_close(&arena);
+    member_settings_free(member);
+    return code;
+}
+
 static int run_command(const struct command *command, int argc, char *argv[])
 {
     int words = command_second_word(command) != NULL ? 2 : 1;
-    struct member_settings *member = NULL;
     struct options options;
-    int code;
 
     if (!flags_read(command, argc, argv, words + 1, &options)) {
         (void)fprintf(stderr, "see chorad %s --help\n", command->name);
@@ -511,13 +530,7 @@ static int run_command(const struct command *command, int argc, char *argv[])
     if (options.n_args < command->min_args ||
         options.n_args > command->max_args)
         return report_argument_count(command, &options);
-    if (!is_etcdutl(argv[0]) &&
-        (command->flags & (F_DATA_DIR | F_BACKUP | F_CONNECTION)) != 0)
-        options.member = member = member_settings_find(options.cluster.dir);
-    code = config_in_image(environ) ? tool_run_in_image(command, options)
-                                    : command->run(&options);
-    member_settings_free(member);
-    return code;
+    return run_for_member(command, &options, is_etcdutl(argv[0]));
 }
 
 /* Handles words that name no command: lists the commands that begin with the first.
