@@ -71,7 +71,7 @@ static int require_empty_dir(struct app_session *s, const char *path)
 int app_folder_read(struct app_session *s, struct app_folder *folder)
 {
     const char *out = s->options->folder;
-    const char *user;
+    const char *user = NULL;
     int err;
 
     *folder = (struct app_folder){.dir = out != NULL ? out : s->name};
@@ -80,7 +80,9 @@ int app_folder_read(struct app_session *s, struct app_folder *folder)
         return err_set(&s->msg, ERR_INVALID,
                        "\"%s\" cannot name the folder; pass another as --out",
                        folder->dir);
-    err = read_text_file(s, folder_path(s, folder, "user"), &user);
+    err = out == NULL ? app_host_default_folder(s, &folder->dir) : 0;
+    if (err == 0)
+        err = read_text_file(s, folder_path(s, folder, "user"), &user);
     if (err < 0 || user == NULL)
         return err < 0 ? err : require_empty_dir(s, folder->dir);
     if (bytes_cmp(bytes_of_string(user), trim_text(bytes_of_string(s->name))) !=
@@ -149,18 +151,26 @@ static bool has_ca_file(const struct app_session *s)
 }
 
 /* The script finds a folder that has been moved: by its own path in bash, and otherwise as the
- * current directory. It unsets the credentials of the shell's previous user. */
+ * current directory. It unsets the credentials of the shell's previous user. A container does not
+ * know the absolute path of a folder on its host. */
 static int write_env_file(struct app_session *s,
                           const struct app_folder *folder)
 {
     char *path = realpath(folder->dir, NULL);
+    const char *on_host = app_host_relative_path(s, folder);
     struct buf text = {0};
     int err;
 
     buf_printf(
         &text,
         "# Load this into a shell with: . FOLDER/etcdctl.env\nchorad_app=");
-    quote_shell_word(&text, bytes_of_string(path != NULL ? path : folder->dir));
+    if (on_host != NULL) {
+        buf_printf(&text, "$PWD/");
+        quote_shell_word(&text, bytes_of_string(on_host));
+    } else {
+        quote_shell_word(&text,
+                         bytes_of_string(path != NULL ? path : folder->dir));
+    }
     buf_printf(
         &text,
         "\nif [ -n \"${BASH_SOURCE-}\" ]; then\n"
@@ -220,6 +230,22 @@ static const char *given_endpoints(struct app_session *s)
         buf_printf(&list, "%s%s%s", i > 0 ? "," : "", is_bare ? scheme : "",
                    url);
     }
+    return end_url_list(s, &list);
+}
+
+/* Gives each of the host's addresses the scheme of the command's connection. */
+static const char *host_endpoints(struct app_session *s, const char *addresses)
+{
+    const char *scheme =
+        has_tls_scheme(given_endpoints(s)) ? "https://" : "http://";
+    struct buf list = {0};
+    char *rest;
+
+    for (const char *address =
+             strtok_r(arena_strdup(&s->arena, addresses), ", ", &rest);
+         address != NULL; address = strtok_r(NULL, ", ", &rest))
+        buf_printf(&list, "%s%s%s", list.len > 0 ? "," : "",
+                   strstr(address, "://") == NULL ? scheme : "", address);
     return end_url_list(s, &list);
 }
 
@@ -283,8 +309,9 @@ static const char *advise_on_refusal(const struct app_session *s,
 }
 
 /* Behind NAT or in containers, the advertised URLs may be unreachable from here. */
-int app_folder_finish(struct app_session *s, const struct app_folder *folder)
+int app_folder_finish(struct app_session *s, struct app_folder *folder)
 {
+    const char *on_host = app_host_endpoints(s);
     const char *endpoints;
     int err = advertised_endpoints(s, &endpoints);
     int refusal = err < 0 ? err : try_credentials(s, folder, endpoints);
@@ -298,6 +325,10 @@ int app_folder_finish(struct app_session *s, const struct app_folder *folder)
         app_warn(s, "the cluster did not accept the credentials in %s: %s. %s.",
                  folder->dir, s->msg.text,
                  advise_on_refusal(s, folder, refusal));
+    if (on_host != NULL) {
+        folder->container_endpoints = endpoints;
+        endpoints = host_endpoints(s, on_host);
+    }
     if (err == 0 && has_ca_file(s))
         err = copy_ca_file(s, folder);
     if (err == 0)

@@ -49,6 +49,8 @@ struct app_folder {
     const char *password; /* NULL: none */
     bool has_certificate;
     struct certificate_record certificate;
+    /* Set by app_folder_finish if the folder has the host's endpoints instead of these. */
+    const char *container_endpoints;
 };
 
 /* Reads the folder of --out, which must be missing, empty or this application's. */
@@ -59,7 +61,21 @@ int app_folder_create(struct app_session *s, const struct app_folder *folder);
 int app_folder_set_password(struct app_session *s, struct app_folder *folder,
                             const char *password);
 /* Writes the other files, and checks that the cluster accepts the credentials. */
-int app_folder_finish(struct app_session *s, const struct app_folder *folder);
+int app_folder_finish(struct app_session *s, struct app_folder *folder);
+
+/* ---- host_folder.c: a folder that a container writes for its host ---- */
+
+/* Sets *out to the folder for a command without --out. */
+int app_host_default_folder(struct app_session *s, const char **out);
+/* Returns the path of an existing folder of the host, relative to the working directory. NULL
+ * for any other folder. */
+const char *app_host_relative_path(struct app_session *s,
+                                   const struct app_folder *folder);
+/* Returns the addresses at which the host reaches the members, with commas, or NULL. */
+const char *app_host_endpoints(const struct app_session *s);
+/* Makes the host's user the owner of a folder of the host. Warns of a failure. */
+void app_host_give_folder(struct app_session *s,
+                          const struct app_folder *folder);
 
 /* ---- grants.c: an application's permissions ---- */
 

@@ -20,6 +20,7 @@ struct issuer {
     struct tls_pair ca;
     int64_t lifetime_s;
     bool is_gateway;
+    bool has_created;
     bool has_issued;
 };
 
@@ -64,6 +65,20 @@ static int open_issuer(struct issuer *is, struct app_session *s)
     if (err < 0)
         return err_wrap(&s->msg, err, "cannot read the CA; run this as root");
     return pki_check_client_name(s->name, &s->msg);
+}
+
+/* A failed command may have written a part of the folder. */
+static void close_issuer(struct issuer *is)
+{
+    if (is->has_created)
+        app_host_give_folder(is->s, &is->folder);
+    tls_pair_close(&is->ca);
+}
+
+static int create_folder(struct issuer *is)
+{
+    is->has_created = true;
+    return app_folder_create(is->s, &is->folder);
 }
 
 static bool needs_password(const struct issuer *is)
@@ -137,9 +152,14 @@ static void print_folder(const struct issuer *is)
                      folder->password != NULL ? ", and " : "");
     (void)printf(
         "%s. Copy it to the application, and keep it secret.\n"
-        "To try it: (. %s%s/etcdctl.env; etcdctl user get %s --detail)\n",
+        "To try it%s: (. %s%s/etcdctl.env; etcdctl user get %s --detail)\n",
         folder->password != NULL ? "its password" : "",
+        folder->container_endpoints != NULL ? " on the host" : "",
         folder->dir[0] == '/' ? "" : "./", dir, s->shown);
+    if (folder->container_endpoints != NULL)
+        (void)printf("Its endpoints are for the host. A container on the "
+                     "members' network uses %s instead.\n",
+                     folder->container_endpoints);
 }
 
 /* ---- add ---- */
@@ -269,7 +289,7 @@ static bool has_unknown_password(struct issuer *is)
 static int add_credentials(struct issuer *is)
 {
     struct app_session *s = is->s;
-    int err = app_folder_create(s, &is->folder);
+    int err = create_folder(is);
 
     if (err == 0 && !s->has_user)
         err = issue_password(is);
@@ -303,7 +323,7 @@ static int add_application(struct app_session *s)
         err = grant_prefixes(s);
     if (err == 0 && writes_folder)
         err = app_folder_finish(s, &is.folder);
-    tls_pair_close(&is.ca);
+    close_issuer(&is);
     if (err < 0)
         return err_wrap(&s->msg, err, "cannot add %s", s->shown);
     print_access(s, limit_bytes, other_grants);
@@ -377,7 +397,7 @@ static bool renews_password(const struct issuer *is)
 static int renew_credentials(struct issuer *is)
 {
     struct app_session *s = is->s;
-    int err = app_folder_create(s, &is->folder);
+    int err = create_folder(is);
 
     if (err == 0 && renews_password(is))
         err = issue_password(is);
@@ -399,7 +419,7 @@ static int renew_application(struct app_session *s)
                       "\"chorad app add\"");
     if (err == 0)
         err = renew_credentials(&is);
-    tls_pair_close(&is.ca);
+    close_issuer(&is);
     if (err < 0)
         return err_wrap(&s->msg, err, "cannot renew %s", s->shown);
     (void)printf(

@@ -1,0 +1,145 @@
+/* Hands an application's folder from a container to its host. Two variables describe the host:
+ *
+ *   CHORAD_APP_DIR        a directory of the host that is mounted in the container
+ *   CHORAD_APP_ENDPOINTS  the addresses at which the host reaches the members */
+#include "internal.h"
+
+#include "chorad/base/file.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define APP_DIR_VARIABLE "CHORAD_APP_DIR"
+
+static const char *nonempty_variable(const char *name)
+{
+    const char *value = getenv(name);
+
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+/* Returns the resolved path without the resolved `dir` and a slash, or NULL if it is not below
+ * that directory. */
+static const char *path_below(struct app_session *s, const char *dir,
+                              const char *path)
+{
+    char *top = dir != NULL ? realpath(dir, NULL) : NULL;
+    char *full = realpath(path, NULL);
+    size_t len = top != NULL ? strlen(top) : 0;
+    const char *rest = NULL;
+
+    if (top != NULL && full != NULL && strncmp(full, top, len) == 0 &&
+        full[len] == '/')
+        rest = arena_strdup(&s->arena, full + len + 1);
+    free(top);
+    free(full);
+    return rest;
+}
+
+/* The working directory is the host's too, so a relative path is right on both sides. */
+int app_host_default_folder(struct app_session *s, const char **out)
+{
+    const char *dir = nonempty_variable(APP_DIR_VARIABLE);
+    const char *relative;
+
+    *out = s->name;
+    if (dir == NULL)
+        return 0;
+    if (!file_exists(dir))
+        return err_set(&s->msg, ERR_NOTFOUND,
+                       APP_DIR_VARIABLE " is %s, which does not exist; mount a "
+                                        "directory of the host there, or pass "
+                                        "--out",
+                       dir);
+    relative = path_below(s, ".", dir);
+    *out = app_keep(
+        s, mem_printf("%s/%s", relative != NULL ? relative : dir, s->name));
+    return 0;
+}
+
+const char *app_host_relative_path(struct app_session *s,
+                                   const struct app_folder *folder)
+{
+    return path_below(s, nonempty_variable(APP_DIR_VARIABLE), folder->dir) !=
+                   NULL
+               ? path_below(s, ".", folder->dir)
+               : NULL;
+}
+
+const char *app_host_endpoints(const struct app_session *s)
+{
+    return tool_is_from_flag(s->options->endpoints, "ETCDCTL_ENDPOINTS")
+               ? NULL
+               : nonempty_variable("CHORAD_APP_ENDPOINTS");
+}
+
+/* Links are not followed, and a file with a second name is left alone. */
+static int give_folder(const char *path, const struct stat *owner,
+                       struct errmsg *msg)
+{
+    DIR *dir = opendir(path);
+    const struct dirent *entry;
+    int err = 0;
+
+    if (dir == NULL)
+        return err_errno(msg, errno, "%s", path);
+    while (err == 0 && (entry = readdir(dir)) != NULL) {
+        const char *name = entry->d_name;
+        struct stat st;
+
+        if (fstatat(dirfd(dir), name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+            st.st_uid == 0 &&
+            (strcmp(name, ".") == 0 ||
+             (S_ISREG(st.st_mode) && st.st_nlink == 1)) &&
+            fchownat(dirfd(dir), name, owner->st_uid, owner->st_gid,
+                     AT_SYMLINK_NOFOLLOW) != 0)
+            err = err_errno(msg, errno, "%s/%s", path, name);
+    }
+    (void)closedir(dir);
+    return err;
+}
+
+/* Docker creates a missing directory of the host for root. Its parent then has the user. */
+static bool find_host_user(struct app_session *s, const char *dir,
+                           struct stat *owner)
+{
+    return (stat(dir, owner) == 0 && owner->st_uid != 0) ||
+           (stat(app_keep(s, mem_printf("%s/..", dir)), owner) == 0 &&
+            owner->st_uid != 0);
+}
+
+void app_host_give_folder(struct app_session *s,
+                          const struct app_folder *folder)
+{
+    const char *dir = nonempty_variable(APP_DIR_VARIABLE);
+    const char *below = path_below(s, dir, folder->dir);
+    struct errmsg msg = {""};
+    struct stat owner;
+    char *rest;
+    int err;
+
+    if (below == NULL || geteuid() != 0 || !find_host_user(s, dir, &owner))
+        return;
+    rest = arena_strdup(&s->arena, below);
+    err = give_folder(folder->dir, &owner, &msg);
+    /* These are the parents that --out may have created. */
+    while (err == 0 && strchr(rest, '/') != NULL) {
+        const char *path;
+
+        rest = dirname(rest);
+        path = app_keep(s, mem_printf("%s/%s", dir, rest));
+        if (lchown(path, owner.st_uid, owner.st_gid) != 0)
+            err = err_errno(&msg, errno, "%s", path);
+    }
+    if (err < 0)
+        app_warn(s,
+                 "cannot give the folder to the host's user: %s. Change its "
+                 "owner on the host.",
+                 msg.text);
+}
