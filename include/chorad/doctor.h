@@ -73,6 +73,7 @@
     X(BAD_SETTINGS, "chorad_restart_would_fail", MAX, "settings")              \
     X(SETTINGS_CHECKED, "chorad_settings_file_checked", MAX, "")               \
     X(BACKUP_DIR_USABLE, "chorad_backup_directory_usable", MAX, "")            \
+    X(SEPARATE_PEERS, "chorad_separate_peers", MAX, "")                        \
     X(NEXT_CA, "chorad_managed_ca_id", MAX, "role=\"next\"")                   \
     X(PREVIOUS_CA, "chorad_managed_ca_id", MAX, "role=\"previous\"")           \
     DOCTOR_TRUST_FACTS(X, CLIENT_CA, "trusted-ca-file")                        \
@@ -270,13 +271,18 @@ struct doctor_cluster {
     /* How the collector connects. The texts are borrowed, and may be NULL. */
     const char *
         etcdctl_variables; /* " NAME=WORD" for each flag that etcdctl needs too */
-    const char *ca_dir;    /* made by "chorad certs", with the CA's key */
+    const char
+        *ca_dir; /* made by "chorad certs", writable, with the CA's key */
     double client_cert_expiry_s; /* Unix time; 0: no certificate */
     double client_cert_lifetime_s;
     bool client_cert_in_ca_dir;
     bool client_cert_is_hosts; /* it is admin.pem of the local member */
     bool
         on_managed_host; /* the collector runs on a host of this managed cluster */
+    bool
+        in_container; /* the collector runs in a member's container, but not in a pod */
+    /* Names the endpoints that belong to different clusters. Nothing else is known then. */
+    const char *separate_endpoints;
     struct doctor_host host; /* of the member that `is_local` */
     /* For a data directory, whose member is the only reachable one. */
     bool offline;

@@ -9,6 +9,7 @@
 
 #include <libgen.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 static void add_etcdctl_variable(struct buf *out, const char *name,
                                  const char *value)
@@ -118,7 +119,8 @@ void doctor_collect_client(struct tool_connection *connection,
                                         connection->config.user == NULL &&
                                         file_is_same(cert_file, admin);
         free(admin);
-    } else if (dir != NULL && pki_read(dir, "ca", &ca, NULL) == 0) {
+    } else if (dir != NULL && access(dir, W_OK) == 0 &&
+               pki_read(dir, "ca", &ca, NULL) == 0) {
         cluster->ca_dir = dir;
         find_renewable(connection, &ca, cluster);
     }

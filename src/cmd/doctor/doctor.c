@@ -3,6 +3,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
+#include "cmd/member_settings.h"
 
 #include <stdlib.h>
 
@@ -56,6 +57,11 @@ static int explain_failure(const struct tool_connection *connection,
                     "certificates at startup. If the host's address has "
                     "changed, run \"chorad cluster set-address ADDRESS\".\n",
                     stderr);
+    else if (cluster->in_container)
+        (void)fputs("With Docker Compose, run the doctor in the container of a "
+                    "running member, with \"docker compose exec\". \"docker "
+                    "compose logs\" shows why a member does not start.\n",
+                    stderr);
     return EXIT_FAILED;
 }
 
@@ -77,19 +83,30 @@ static int examine_cluster(const struct options *options,
         others = doctor_other_hosts(connection, dir);
     err = doctor_collect_cluster(connection, options->metrics_urls, others,
                                  cluster, &msg);
-    if (err == ERR_CLUSTER_ID_MISMATCH)
-        return tool_fail(&msg);
+    if (err == ERR_CLUSTER_ID_MISMATCH) {
+        cluster->separate_endpoints =
+            arena_strdup(&connection->arena, msg.text);
+        return diagnose_and_print(cluster, options);
+    }
     if (err < 0)
         cluster->member_count = 0;
     doctor_collect_client(connection, options, cluster);
     if (dir != NULL)
-        doctor_collect_host(connection, dir, cluster);
+        doctor_collect_host(connection, dir, options->member_endpoint, cluster);
     if (err < 0 && cluster->member_count > 0)
         cluster->members[0].error = doctor_text_of(
             others[0] != '\0' ? cluster->dead_endpoint.text : "");
     if (err == 0 || (cluster->member_count > 0 && !is_pinned))
         return diagnose_and_print(cluster, options);
     return explain_failure(connection, cluster, err, &msg);
+}
+
+/* With --endpoints, the doctor may examine a cluster that runs elsewhere. The advice is
+ * conditional, so it does no harm then. */
+static bool runs_in_container(const struct options *options)
+{
+    return options->member != NULL &&
+           options->member->platform == MEMBER_IN_CONTAINER;
 }
 
 int doctor_run(const struct options *options)
@@ -101,6 +118,7 @@ int doctor_run(const struct options *options)
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
     cluster = mem_zalloc(sizeof(*cluster));
+    cluster->in_container = runs_in_container(options);
     code = options->data_dir != NULL || options->wal_dir != NULL
                ? examine_directory(options, cluster)
                : examine_cluster(options, &connection, cluster);

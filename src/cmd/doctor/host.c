@@ -13,8 +13,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SERVICE_DATA_DIR "/var/lib/chorad"
-
 struct examined_host {
     struct arena *arena;
     const char *dir;
@@ -22,6 +20,8 @@ struct examined_host {
     bool has_service;
     struct buf text;
     struct env_list variables;
+    const char
+        *endpoint; /* the member's, if its settings have given it; or NULL */
     struct doctor_host *out;
 };
 
@@ -204,7 +204,9 @@ static struct doctor_member *find_by_endpoint(const struct examined_host *host,
                                               struct doctor_cluster *cluster)
 {
     const char *url =
-        env_list_get(&host->variables, "ETCD_ADVERTISE_CLIENT_URLS");
+        host->endpoint != NULL
+            ? host->endpoint
+            : env_list_get(&host->variables, "ETCD_ADVERTISE_CLIENT_URLS");
 
     for (size_t i = 0; i < cluster->member_count && url != NULL; i++)
         if (strcmp(cluster->members[i].endpoint.text, url) == 0)
@@ -243,19 +245,21 @@ static void examine_host(struct examined_host *host, int read_err,
 }
 
 void doctor_collect_host(struct tool_connection *connection, const char *dir,
-                         struct doctor_cluster *cluster)
+                         const char *endpoint, struct doctor_cluster *cluster)
 {
     char *file = next_start_settings_file(dir);
     struct examined_host host = {.arena = &connection->arena,
                                  .dir = dir,
                                  .file = file,
+                                 .endpoint = endpoint,
                                  .out = &cluster->host};
     bool is_system = strcmp(host.file, DEFAULT_SETTINGS_FILE) == 0;
     int err = file_read(host.file, ENV_FILE_BYTES_MAX, &host.text, NULL);
 
     host.has_service = is_system && file_exists("/run/systemd/system");
     if (is_system)
-        env_list_set(&host.variables, "ETCD_DATA_DIR", SERVICE_DATA_DIR);
+        env_list_set(&host.variables, "ETCD_DATA_DIR",
+                     DEFAULT_SERVICE_DATA_DIR);
     env_file_parse(bytes_of(host.text.data, host.text.len), &host.variables);
     examine_host(&host, err, cluster);
     env_list_close(&host.variables);

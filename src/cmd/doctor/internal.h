@@ -22,9 +22,10 @@ const char *doctor_host_dir(struct tool_connection *connection);
 const char *doctor_other_hosts(struct tool_connection *connection,
                                const char *dir);
 /* Adds the facts about this managed host, after those of the cluster. Adds its member if that
- * is stopped and not listed. */
+ * is stopped and not listed. `endpoint` is the URL from the member's settings at which the doctor
+ * has tried to reach it, or NULL. */
 void doctor_collect_host(struct tool_connection *connection, const char *dir,
-                         struct doctor_cluster *cluster);
+                         const char *endpoint, struct doctor_cluster *cluster);
 
 struct config;
 /* Whether it is certain that no process has the member's store open. */

@@ -84,11 +84,8 @@ int probe_one_cluster(struct collector *c, size_t count, struct errmsg *msg)
     if (first == NULL)
         return 0;
     (void)err_set(msg, ERR_CLUSTER_ID_MISMATCH,
-                  "%s%.*s belong to different clusters%s. If they should be "
-                  "one, keep the cluster whose data you need. Stop each other "
-                  "member, move its data directory away, and add it to that "
-                  "cluster as a new member",
-                  first->url, (int)others.len, (const char *)others.data,
+                  "%s%.*s belong to different clusters%s", first->url,
+                  (int)others.len, (const char *)others.data,
                   ids_differ ? ""
                              : ": they are separate servers with the same IDs, "
                                "as after a first startup with the default "

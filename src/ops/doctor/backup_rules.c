@@ -151,6 +151,19 @@ static bool check_backup_state(struct diagnosis *d)
     return facts[DOCTOR_BACKUP_FAILURES] > 0;
 }
 
+static const char *advise_on_verification(struct diagnosis *d, const char *url)
+{
+    if (d->cluster->in_container)
+        return "Run \"chorad backup verify\" in this container, with the keys "
+               "if the backup is encrypted. Have the host do that daily.";
+    return diagnosis_format(
+        d,
+        "Run \"chorad backup verify --backup-url %s\" on "
+        "a host with the credentials and keys. With systemd, "
+        "chorad-backup-verify.timer does that daily.",
+        remedy_word(d, url));
+}
+
 /* `is_explained` means that another finding gives the cause of a lag. */
 static void check_backup_age(struct diagnosis *d, member_set enabled,
                              bool is_explained)
@@ -181,12 +194,7 @@ static void check_backup_age(struct diagnosis *d, member_set enabled,
                       diagnosis_format(
                           d, "The backup has not been verified for %.0f days.",
                           unverified_s / DAY_S),
-                      diagnosis_format(
-                          d,
-                          "Run \"chorad backup verify --backup-url %s\" on "
-                          "a host with the credentials and keys. With systemd, "
-                          "chorad-backup-verify.timer does that daily.",
-                          remedy_word(d, url)));
+                      advise_on_verification(d, url));
 }
 
 void rule_backup(struct diagnosis *d)
@@ -218,6 +226,8 @@ void rule_backup(struct diagnosis *d)
         d, "Continuous backup is disabled on %zu of %zu members: %s.",
         set_count(disabled), set_count(enabled | disabled),
         set_names(d, disabled));
+    if (enabled == 0)
+        finding.remedy = remedy_in_compose(d, finding.remedy, COMPOSE_BACKUP);
     if (enabled != 0 && leaders != 0) {
         finding.severity = DOCTOR_CRITICAL;
         finding.problem = diagnosis_format(

@@ -192,8 +192,12 @@ void rule_certificates(struct diagnosis *d)
     if (isfinite(overdue.left_s))
         report_expiry(
             d, "A certificate", overdue,
-            "Renew it and replace the file. No restart is needed. If chorad "
-            "made the CA, run \"chorad certs renew\" where ca.key is.",
+            remedy_in_compose(
+                d,
+                "Renew it and replace the file. No restart is needed. If "
+                "chorad "
+                "made the CA, run \"chorad certs renew\" where ca.key is.",
+                COMPOSE_RENEW),
             renew_member_command(d));
     if (dir != NULL &&
         diagnosis_knows_recent(d, DOCTOR_RENEWAL_FAILING,
@@ -219,8 +223,11 @@ void rule_client_certificate(struct diagnosis *d)
                 ? "A host's admin.pem is renewed by its member, which must be "
                   "running. For another file, run \"chorad certs renew --out "
                   "DIRECTORY\" as root on a member's host."
-                : "Renew it. If chorad made the CA, run \"chorad certs renew\" "
-                  "where ca.key is.",
+                : remedy_in_compose(d,
+                                    "Renew it. If chorad made the CA, run "
+                                    "\"chorad certs renew\" "
+                                    "where ca.key is.",
+                                    COMPOSE_RENEW),
             cluster->client_cert_in_ca_dir ? renew_command(d) : NULL);
 }
 

@@ -14,6 +14,7 @@ static const struct rule {
 } rules[] = {
     /* This comes first, because it sets `wrong_lists` for the others. */
     {"members", rule_members, NEEDS_RUNNING},
+    {"separate-clusters", rule_separate_clusters, NEEDS_RUNNING},
     {"quorum", rule_quorum, NEEDS_RUNNING},
     {"tolerance", rule_tolerance, 0},
     {"endpoints", rule_endpoints, 0},
@@ -66,6 +67,11 @@ static void run_rule(struct diagnosis *d, const struct rule *rule)
         return;
     if ((rule->scope & NEEDS_RUNNING) && cluster->offline) {
         diagnosis_skip(d, "the check needs a running member");
+        return;
+    }
+    if (cluster->separate_endpoints != NULL &&
+        rule->run != rule_separate_clusters) {
+        diagnosis_fail(d, "the endpoints belong to different clusters");
         return;
     }
     if (!(rule->scope & EACH_MEMBER)) {

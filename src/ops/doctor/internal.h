@@ -295,7 +295,8 @@ const char *remedy_remove_member(struct diagnosis *d, member_set set);
  * and that address is new. */
 const char *remedy_set_address(struct diagnosis *d);
 /* The following return a sentence that starts with a space, or "" if the cluster is not
- * managed. `member` may be NULL. */
+ * managed. In a container, the first two name a section of the manual instead. `member` may be
+ * NULL. */
 const char *remedy_how_to_replace(struct diagnosis *d,
                                   const struct doctor_member *member);
 const char *remedy_how_to_restore(struct diagnosis *d);
@@ -308,7 +309,31 @@ bool remedy_has_cluster_set(struct diagnosis *d, member_set set);
 #define HOW_TO_JOIN(name)                                                      \
     "\"chorad cluster invite " name " | ssh root@HOST chorad cluster join\""
 
+/* ---- compose_remedy.c ---- */
+
+enum compose_task {
+    COMPOSE_TLS,
+    COMPOSE_RENEW,
+    COMPOSE_AUTH,
+    COMPOSE_BACKUP,
+    COMPOSE_SETTING, /* not added to a remedy that has another task */
+    COMPOSE_START,
+    COMPOSE_REPLACE,
+    COMPOSE_QUORUM,
+    COMPOSE_RESTORE,
+    COMPOSE_SEPARATE,
+    COMPOSE_NOSPACE,
+    COMPOSE_UPGRADE,
+};
+
+/* Returns the remedy. In a container, it adds a sentence on the task, after a space. */
+const char *remedy_in_compose(struct diagnosis *d, const char *remedy,
+                              enum compose_task task);
+
 /* ---- rules ---- */
+
+/* separate_rule.c */
+void rule_separate_clusters(struct diagnosis *d);
 
 /* members_rule.c */
 void rule_members(struct diagnosis *d);

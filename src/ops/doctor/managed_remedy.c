@@ -113,7 +113,7 @@ const char *remedy_how_to_replace(struct diagnosis *d,
                            : "NAME";
 
     if (!doctor_is_managed(d->cluster))
-        return "";
+        return remedy_in_compose(d, "", COMPOSE_REPLACE);
     return diagnosis_format(
         d,
         " To replace a member, run \"chorad cluster remove %s\" on another "
@@ -127,7 +127,7 @@ const char *remedy_how_to_restore(struct diagnosis *d)
                ? " To restore a backup, stop all members, run \"chorad cluster "
                  "restore\" on one host, and then \"chorad cluster restore "
                  "--join HOST\" on each other one."
-               : "";
+               : remedy_in_compose(d, "", COMPOSE_RESTORE);
 }
 
 const char *remedy_how_to_move(struct diagnosis *d)

@@ -81,18 +81,27 @@ static void report_lost_quorum(struct diagnosis *d, member_set stopped)
                                    "between their peer URLs, their peer "
                                    "certificates and their disks.%s",
                                    remedy_how_to_move(d))
-                : diagnosis_format(
+                : remedy_in_compose(
                       d,
-                      "Start the stopped members.%s%s If a majority is lost "
-                      "for good, stop the survivors. Then run "
-                      "\"chorad recover inspect\" on each, or \"chorad recover "
-                      "apply\" if there is only one. That changes nothing "
-                      "without --confirm.%s",
-                      doctor_is_managed(d->cluster)
-                          ? " If one does not start, \"chorad doctor\" on its "
-                            "host gives the reason."
-                          : "",
-                      remedy_how_to_move(d), remedy_how_to_restore(d)),
+                      diagnosis_format(
+                          d,
+                          "Start the stopped members.%s%s If a majority is "
+                          "lost "
+                          "for good, stop the survivors. Then run "
+                          "\"chorad recover inspect\" on each, or \"chorad "
+                          "recover "
+                          "apply\" if there is only one. That changes nothing "
+                          "without --confirm.%s",
+                          doctor_is_managed(d->cluster)
+                              ? " If one does not start, \"chorad doctor\" on "
+                                "its "
+                                "host gives the reason."
+                              : "",
+                          remedy_how_to_move(d),
+                          doctor_is_managed(d->cluster)
+                              ? remedy_how_to_restore(d)
+                              : ""),
+                      COMPOSE_QUORUM),
             remedy_on_hosts(d, stopped, "systemctl start --no-block chorad")});
 }
 

@@ -41,10 +41,13 @@ static const char *advise_on_lost_host(struct diagnosis *d)
         return diagnosis_format(d, "If its host is lost, replace it.%s%s",
                                 remedy_how_to_replace(d, d->member),
                                 remedy_how_to_move(d));
-    return diagnosis_format(d,
-                            "If its host is lost, replace it, beginning with "
-                            "\"etcdctl member remove %" PRIx64 "\".",
-                            d->member->id);
+    return remedy_in_compose(
+        d,
+        diagnosis_format(d,
+                         "If its host is lost, replace it, beginning with "
+                         "\"etcdctl member remove %" PRIx64 "\".",
+                         d->member->id),
+        COMPOSE_START);
 }
 
 static bool is_stopped_here(const struct diagnosis *d,

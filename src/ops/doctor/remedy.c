@@ -164,8 +164,11 @@ static const char *append_to_settings(struct diagnosis *d, const char *changes)
 struct finding remedy_edit_settings(struct diagnosis *d, struct finding finding,
                                     member_set set, const char *changes)
 {
-    finding.remedy = diagnosis_format(d, "%s%s", finding.remedy,
-                                      remedy_where_to_set(d, set));
+    finding.remedy =
+        remedy_in_compose(d,
+                          diagnosis_format(d, "%s%s", finding.remedy,
+                                           remedy_where_to_set(d, set)),
+                          COMPOSE_SETTING);
     return remedy_restart(d, finding, set,
                           changes != NULL ? append_to_settings(d, changes)
                                           : NULL);

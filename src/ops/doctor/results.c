@@ -69,6 +69,10 @@ void diagnosis_report(struct diagnosis *d, struct finding finding)
             finding.remedy);
     if (d->wrong_lists || finding.command == NULL)
         finding.command = "";
+    else if (d->cluster->in_container)
+        finding.remedy = diagnosis_format(
+            d, "%s Run the command in a shell in this container.",
+            finding.remedy);
     add_text_field(item, "severity", severity_names[finding.severity]);
     add_text_field(item, "check", d->check);
     if (d->member != NULL)

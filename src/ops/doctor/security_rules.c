@@ -5,19 +5,23 @@ static void check_plain_url(struct diagnosis *d, const struct doctor_text *url,
                             const char *consequence)
 {
     diagnosis_report(
-        d, (struct finding){
-               DOCTOR_WARNING,
-               diagnosis_format(d, "%s has no TLS, so %s.", url->text,
-                                consequence),
-               diagnosis_format(
-                   d,
-                   "Listen only on loopback, or use https:// URLs%s. Change "
-                   "one member at a time.%s",
-                   doctor_is_managed(d->cluster)
-                       ? ""
-                       : " with certificates from \"chorad certs\"",
-                   remedy_where_to_set(d, set_where(d, member_responds))),
-               NULL});
+        d,
+        (struct finding){
+            DOCTOR_WARNING,
+            diagnosis_format(d, "%s has no TLS, so %s.", url->text,
+                             consequence),
+            remedy_in_compose(
+                d,
+                diagnosis_format(
+                    d,
+                    "Listen only on loopback, or use https:// URLs%s. Change "
+                    "one member at a time.%s",
+                    doctor_is_managed(d->cluster)
+                        ? ""
+                        : " with certificates from \"chorad certs\"",
+                    remedy_where_to_set(d, set_where(d, member_responds))),
+                COMPOSE_TLS),
+            NULL});
 }
 
 /* Members are usually configured alike, so at most one client URL and one peer
@@ -77,14 +81,18 @@ void rule_authentication(struct diagnosis *d)
     if (url == NULL)
         return;
     diagnosis_report(
-        d, (struct finding){
-               DOCTOR_WARNING,
-               diagnosis_format(d,
-                                "Authentication is disabled, and %s needs no "
-                                "client certificate. Any client can read and "
-                                "write all keys.",
-                                url),
-               "Set --client-cert-auth, or create users for the clients and "
-               "then enable authentication.",
-               NULL});
+        d,
+        (struct finding){
+            DOCTOR_WARNING,
+            diagnosis_format(d,
+                             "Authentication is disabled, and %s needs no "
+                             "client certificate. Any client can read and "
+                             "write all keys.",
+                             url),
+            remedy_in_compose(
+                d,
+                "Set --client-cert-auth, or create users for the clients and "
+                "then enable authentication.",
+                COMPOSE_AUTH),
+            NULL});
 }

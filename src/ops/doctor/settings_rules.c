@@ -45,14 +45,17 @@ void rule_versions(struct diagnosis *d)
         if (strcmp(first->version.text, member->version.text) == 0)
             continue;
         diagnosis_report(
-            d, (struct finding){
-                   DOCTOR_WARNING,
-                   diagnosis_format(
-                       d, "%s runs %s, but %s runs %s.",
-                       diagnosis_name(d, first), first->version.text,
-                       diagnosis_name(d, member), member->version.text),
-                   "Finish the upgrade or migration, one member at a time.",
-                   NULL});
+            d,
+            (struct finding){
+                DOCTOR_WARNING,
+                diagnosis_format(d, "%s runs %s, but %s runs %s.",
+                                 diagnosis_name(d, first), first->version.text,
+                                 diagnosis_name(d, member),
+                                 member->version.text),
+                remedy_in_compose(
+                    d, "Finish the upgrade or migration, one member at a time.",
+                    COMPOSE_UPGRADE),
+                NULL});
         return;
     }
     if (first == NULL)

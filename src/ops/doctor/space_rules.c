@@ -190,10 +190,12 @@ void rule_nospace_alarm(struct diagnosis *d)
         diagnosis_format(d, "%s%s", finding.problem, prefixes_sentence(d));
     if (d->cluster->members_unknown)
         diagnosis_fail(d, "the alarm list is not available");
-    if (d->cluster->nospace_alarm)
-        diagnosis_report(d, fullest != NULL
-                                ? with_quota_remedy(d, finding, fullest)
-                                : finding);
+    if (!d->cluster->nospace_alarm)
+        return;
+    if (fullest != NULL)
+        finding = with_quota_remedy(d, finding, fullest);
+    finding.remedy = remedy_in_compose(d, finding.remedy, COMPOSE_NOSPACE);
+    diagnosis_report(d, finding);
 }
 
 /* All members store the same data, so they share the finding of the fullest one. The finding

@@ -70,7 +70,7 @@ func TestDoctorFindsSeparateClustersWithEqualIDs(t *testing.T) {
 	doctor := func(endpoints ...string) harness.Result {
 		return harness.Run(t, harness.Chorad(t), "doctor", "--command-timeout", "1m", "--endpoints", strings.Join(endpoints, ","))
 	}
-	doctor(a.ClientURL, b.ClientURL).Expect(t, 1, b.ClientURL+" belong to different clusters: .*same IDs")
+	doctor(a.ClientURL, b.ClientURL).Expect(t, 4, "CRITICAL separate-clusters: .*"+b.ClientURL+" belong to different clusters: .*same IDs")
 	if r := doctor(a.ClientURL, strings.Replace(a.ClientURL, "127.0.0.1", "localhost", 1)); !strings.Contains(r.Stdout, "found.") {
 		t.Errorf("two URLs of one member: %+v", r)
 	}

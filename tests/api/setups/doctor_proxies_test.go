@@ -48,7 +48,7 @@ func TestDoctorThroughGRPCProxy(t *testing.T) {
 	}
 
 	other := harness.Start(t, harness.Options{})
-	harness.Run(t, harness.Chorad(t), "doctor", "--endpoints", other.Endpoint+","+proxy).Expect(t, 1, "different clusters")
+	harness.Run(t, harness.Chorad(t), "doctor", "--endpoints", other.Endpoint+","+proxy).Expect(t, 4, "different clusters")
 
 	c.Members[1].Kill()
 	c.Members[2].Kill()

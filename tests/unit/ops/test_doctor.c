@@ -185,6 +185,7 @@ static const struct {
     {DOCTOR_REPAIRED_AT, NOW_S - 60, "warning repair m2"},
     {DOCTOR_REJOINING, 1, "warning repair m2"},
     {DOCTOR_STORE_DAMAGE, 1, "critical repair m2"},
+    {DOCTOR_SEPARATE_PEERS, 2, "critical separate-clusters m2"},
     {DOCTOR_WAL_DAMAGE, 1, "warning repair m2"},
     {DOCTOR_BACKUP_OK, 0, "warning backup m2"},
     {DOCTOR_QUOTA, NAN, "quota"},
@@ -756,6 +757,31 @@ static void registry_and_page_give_the_same_facts(void **state)
     buf_close(&page);
 }
 
+static void names_the_compose_section_in_a_container(void **state)
+{
+    (void)state;
+    make_sound();
+    stop(m3);
+    EXPECT_TEXT("!compose");
+    cluster.in_container = true;
+    stop(m3);
+    EXPECT_TEXT("docker compose up -d", "Replace a lost volume");
+    cluster.in_container = true;
+    stop(m2);
+    stop(m3);
+    m1->facts[DOCTOR_HAS_LEADER] = 0;
+    EXPECT_TEXT("Recover a lost quorum");
+    cluster.in_container = cluster.nospace_alarm = true;
+    EXPECT_TEXT("Clear a NOSPACE alarm", "in a shell in this container");
+    cluster.in_container = true;
+    set_details(m3, "\nmax-txn-ops=64");
+    EXPECT_TEXT("Change a setting");
+    cluster.in_container = true;
+    for (size_t i = 0; i < 3; i++)
+        cluster.members[i].facts[DOCTOR_BACKUP_ENABLED] = 0;
+    EXPECT_TEXT("docker-compose.backup.yml", "!Change a setting");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -775,6 +801,7 @@ int main(void)
         cmocka_unit_test(takes_a_refused_certificate_for_a_running_member),
         cmocka_unit_test(gives_one_finding_for_one_cause),
         cmocka_unit_test(uses_the_facts_of_its_host),
+        cmocka_unit_test(names_the_compose_section_in_a_container),
         cmocka_unit_test(reads_metrics),
         cmocka_unit_test(registry_and_page_give_the_same_facts),
     };
