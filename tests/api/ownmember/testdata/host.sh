@@ -1,0 +1,31 @@
+#!/bin/bash
+# Runs commands without flags on a managed host with the system's paths. It needs private mount,
+# network and PID namespaces. Arguments: chorad, an empty directory.
+set -eu
+mount -t tmpfs tmpfs "$2"
+cd "$2"
+mkdir upper work
+cp "$1" chorad
+mount -t overlay -o lowerdir=/etc,upperdir=upper,workdir=work overlay /etc
+mount -t tmpfs tmpfs /var/lib
+mount -t tmpfs tmpfs /run
+ip link set lo up
+rm -rf /etc/chorad /etc/default/chorad
+./chorad cluster init --name m1 --host 127.0.0.1 --port 3379 --backup-url "file://$PWD/backups" >/dev/null
+
+(
+    set -a
+    # shellcheck disable=SC1091 # "cluster init" has written it
+    . /etc/default/chorad
+    exec ./chorad 2>log
+) &
+until ./chorad app list -w json 2>/dev/null | grep -q '"auth_enabled":true'; do
+    kill -0 $!
+    sleep 0.2
+done
+./chorad app add agent --prefix /a/
+./chorad backup now
+./chorad backup prune
+kill $!
+wait $! || true
+./chorad check
