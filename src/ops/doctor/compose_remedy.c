@@ -1,5 +1,5 @@
-/* Adds the overlay or the section of docs/compose.md to a remedy, if the doctor runs in a
- * member's container. */
+/* Adds the overlay or the section of the manual for Docker Compose to a remedy, if the doctor
+ * runs in a member's container. */
 #include "internal.h"
 
 #include <string.h>
