@@ -61,7 +61,8 @@ char *cluster_promote_json(uint64_t id);
 int cluster_member_read(struct bytes json, struct cluster_member *member);
 struct cluster_member cluster_member_copy(const struct cluster_member *member);
 void cluster_member_close(struct cluster_member *member);
-/* Returns the member that has one of the peer URLs in any spelling (url_same), or NULL.
+/* Returns the member that has one of the peer URLs in any spelling (url_same), or else the
+ * one that is still registered with http at the host and port of an https URL, or NULL.
  * Not for applying entries, whose results must be the same in every release. */
 struct cluster_member *cluster_member_at(struct cluster_member *members,
                                          size_t n, char *const *urls);

@@ -40,6 +40,8 @@ struct node_config {
     /* The peer listeners accept only TLS, or only plain text. */
     bool peer_listens_tls_only;
     bool peer_listens_plain_only;
+    /* All peer listeners and advertised peer URLs use TLS; see members/tls_url.c. */
+    bool peer_prefers_tls;
     const char *const *client_urls; /* advertised; NULL-terminated */
     /* The URLs of this member's console, which other members pass on to
      * browsers. NULL-terminated, or NULL. */

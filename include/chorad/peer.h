@@ -82,6 +82,9 @@ struct peers_config {
     /* For https URLs and inbound TLS connections; must outlive the transport. If
      * NULL, https URLs are unreachable. */
     struct tls *tls;
+    /* Tries https before http at the host and port of each http URL. After a member has
+     * accepted a stream there, its http URLs are not dialed until its URLs change. */
+    bool prefers_tls;
     /* The etcd version to report, e.g. "3.7.1", and the oldest one accepted,
      * "3.0.0". */
     const char *version;
@@ -276,8 +279,9 @@ void peers_call(struct peers *peers, struct peers_call *call);
 void peers_call_cancel(struct peers *peers, struct peers_call *call);
 
 struct peer_fetch {
-    const char *url; /* "http://host:port" */
-    struct tls *tls; /* for https URLs; NULL: none */
+    const char *url;  /* "http://host:port" */
+    struct tls *tls;  /* for https URLs; NULL: none */
+    bool prefers_tls; /* as in struct peers_config */
     const char *path;
     struct bytes request; /* optional JSON body */
     uint64_t timeout_ms;

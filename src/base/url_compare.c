@@ -54,6 +54,19 @@ bool url_same(const char *a, const char *b)
     return same;
 }
 
+bool url_gains_tls(const char *from, const char *to)
+{
+    char *secure;
+    bool same;
+
+    if (strncmp(from, "http:", 5) != 0)
+        return false;
+    secure = mem_printf("https:%s", from + 5);
+    same = url_same(secure, to);
+    free(secure);
+    return same;
+}
+
 bool url_text_has_host(const char *text, const char *host)
 {
     struct url url;

@@ -212,8 +212,10 @@ static void hook_tick(void *arg, uint64_t now_ns)
     if (node->engine.halted)
         return;
     standing_check(node->standing, atomic_load(&node->maintenance.published));
-    if (atomic_load(&node->maintenance.published))
+    if (atomic_load(&node->maintenance.published)) {
+        members_check_tls_url(&node->members, now_ns);
         members_check_advertised(&node->members);
+    }
     node_check_listener(node);
     remote_check_forwards(&node->members.remote, now_ns);
     members_check_quorum(&node->members, now_ns);

@@ -27,6 +27,16 @@ struct heard_member {
     uint64_t at_ns;
 };
 
+/* The state of tls_url.c. */
+struct tls_url_update {
+    bool is_settled;       /* this process replaces no more URLs */
+    bool is_busy;          /* `probe` or `change` is in progress */
+    uint64_t wait_from_ns; /* the start of the delay before the next probe */
+    uint64_t log_ns;       /* when a failure may be logged again */
+    struct peers_call probe;
+    struct node_change change;
+};
+
 struct members {
     const struct node_config *config;
     struct engine *engine;
@@ -40,6 +50,7 @@ struct members {
     struct heard_member heard[IDENTITY_MEMBERS_MAX]; /* silence.c */
     size_t heard_count;
     bool url_unregistered; /* advertised.c */
+    struct tls_url_update tls_url;
     /* own_removal.c: how long it has had a leader, but no connection of its own to a voter. */
     uint64_t undialed_ms;
 
@@ -110,10 +121,11 @@ void members_note_message(struct members *members,
  * for two election timeouts. */
 bool members_is_silent(const struct members *members, uint64_t id);
 
-/* ---- advertised.c, listener_mismatch.c: this member's peer URLs ---- */
+/* ---- advertised.c, listener_mismatch.c, tls_url.c: this member's peer URLs ---- */
 
-/* Call on every tick, once the membership is current. */
+/* Call both on every tick, once the membership is current. */
 void members_check_advertised(struct members *members);
+void members_check_tls_url(struct members *members, uint64_t now_ns);
 /* Returns why the other members cannot dial this one, with the remedy, or NULL. */
 const char *members_listener_mismatch(const struct members *members);
 

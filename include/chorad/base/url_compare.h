@@ -18,6 +18,9 @@ int url_parse_loosely(struct url *url, const char *text);
  * URL equals only the identical text. */
 bool url_same(const char *a, const char *b);
 
+/* Returns whether `from` is an http URL and `to` is the https URL of the same host and port. */
+bool url_gains_tls(const char *from, const char *to);
+
 /* Returns false if `text` is no URL. */
 bool url_text_has_host(const char *text, const char *host);
 

@@ -101,15 +101,23 @@ static void on_waiting(void *arg)
             LOG_STR("remedy", "start the other members; " HOST_RESTORE_ADVICE));
 }
 
+static size_t count_tls_urls(const struct url_list *urls)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < urls->n; i++)
+        n += url_has_tls(&urls->items[i]);
+    return n;
+}
+
 static struct node_config node_settings(struct app *app)
 {
     struct node_config config = settings_for_node(app->config);
     const struct url_list *listen_urls = &app->config->listen_peer_urls;
-    size_t tls_urls = 0;
+    const struct url_list *own_urls = &app->config->initial_advertise_peer_urls;
+    size_t tls_urls = count_tls_urls(listen_urls);
 
-    for (size_t i = 0; i < listen_urls->n; i++)
-        tls_urls += url_has_tls(&listen_urls->items[i]);
-    app->peer_urls = url_texts(&app->config->initial_advertise_peer_urls);
+    app->peer_urls = url_texts(own_urls);
     app->client_urls = url_texts(&app->config->advertise_client_urls);
     app->console_urls = url_texts(&app->config->advertise_console_urls);
     config.peer_urls = app->peer_urls;
@@ -117,6 +125,8 @@ static struct node_config node_settings(struct app *app)
         !config_is_set(app->config, "initial-advertise-peer-urls");
     config.peer_listens_tls_only = tls_urls == listen_urls->n;
     config.peer_listens_plain_only = tls_urls == 0;
+    config.peer_prefers_tls =
+        config.peer_listens_tls_only && count_tls_urls(own_urls) == own_urls->n;
     config.client_urls = app->client_urls;
     config.console_urls = app->console_urls;
     config.peer_tls = certificates_tls(app->peer_tls);

@@ -81,6 +81,8 @@ static int find_pool(struct call *c, struct conn_pool **pool)
         return peer != NULL ? 0 : ERR_NOTFOUND;
     }
     peer_urls_init(&c->urls, (const char *const[]){c->call->url, NULL});
+    if (peers->config.prefers_tls)
+        peer_urls_prefer_tls(&c->urls);
     conn_pool_init(&c->pool, &peers->net, &peers->self, &c->urls,
                    peers->limits.dial_ms, peers->limits.pool_idle_ms);
     c->own_pool = true;

@@ -62,7 +62,9 @@ int peer_fetch(struct peer_fetch *fetch, struct errmsg *msg)
         url_close(&parsed);
         return err_set(msg, ERR_IO, "uv_loop_init: %s", uv_strerror(err));
     }
-    f.urls = (struct peer_urls){.all = {.items = &parsed, .n = 1}};
+    urls_add(&f.urls.all, &parsed);
+    if (fetch->prefers_tls)
+        peer_urls_prefer_tls(&f.urls);
     net_init(&f.net, &loop);
     if (fetch->tls != NULL)
         f.net.tls = net_tls_new(fetch->tls);
@@ -82,6 +84,7 @@ int peer_fetch(struct peer_fetch *fetch, struct errmsg *msg)
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     net_tls_free(f.net.tls);
     CHECK(uv_loop_close(&loop) == 0);
+    peer_urls_close(&f.urls);
     url_close(&parsed);
     fetch->status = f.x.status;
     fetch->cluster_id = f.x.cluster_id;

@@ -79,6 +79,12 @@ void mqueue_close(struct mqueue *q);
 
 /* ---- channels of a member ------------------------------------------------ */
 
+/* The last log line about a failure to open a stream. */
+struct logged_failure {
+    uint64_t at_ms;
+    char why[256];
+};
+
 struct stream_reader {
     struct peer *peer;
     enum frame_kind kind;
@@ -100,10 +106,11 @@ struct stream_reader {
     unsigned undecided;  /* WIRE_UNDECIDED responses since the last stream */
     enum peers_verdict verdict; /* of `admit`, on the current response */
     bool streaming;
-    bool delivered;        /* a received_all call is due */
-    uint64_t counted;      /* frames.message_bytes added to metrics */
-    uint64_t logged_at_ms; /* of the last line about a failure */
-    char logged[256];      /* and its text */
+    bool delivered;   /* a received_all call is due */
+    uint64_t counted; /* frames.message_bytes added to metrics */
+    /* Dials can alternate between the https and http forms of a URL, so each
+     * has its own record. */
+    struct logged_failure logged[2];
 };
 
 struct stream_writer {

@@ -91,13 +91,21 @@ static bool urls_unchanged(const struct peer_urls *urls,
 
     while (list[n] != NULL)
         n++;
-    if (n != urls->all.n)
+    if (n != urls->all.n - urls->upgraded)
         return false;
     for (size_t i = 0; i < n; i++) {
-        if (strcmp(urls->all.items[i].text, list[i]) != 0)
+        if (strcmp(urls->all.items[urls->upgraded + i].text, list[i]) != 0)
             return false;
     }
     return true;
+}
+
+static void set_member_urls(struct peer *peer, const char *const *urls)
+{
+    peer_urls_close(&peer->urls);
+    peer_urls_init(&peer->urls, urls);
+    if (peer->peers->config.prefers_tls)
+        peer_urls_prefer_tls(&peer->urls);
 }
 
 void peers_add(struct peers *peers, uint64_t id, const char *const *urls)
@@ -113,8 +121,7 @@ void peers_add(struct peers *peers, uint64_t id, const char *const *urls)
         if (urls_unchanged(&peer->urls, urls))
             return;
         death_close(&peer->death);
-        peer_urls_close(&peer->urls);
-        peer_urls_init(&peer->urls, urls);
+        set_member_urls(peer, urls);
         /* Idle pooled connections are closed. Open streams are kept, because
          * they reach the same member. */
         conn_pool_forget(&peer->pool);
@@ -129,7 +136,7 @@ void peers_add(struct peers *peers, uint64_t id, const char *const *urls)
     if (peer != NULL)
         peer_close(peer, ERR_CANCELED);
     peer = new_peer(peers, id, false);
-    peer_urls_init(&peer->urls, urls);
+    set_member_urls(peer, urls);
     stream_reader_open(&peer->readers[FRAME_MSGAPP], peer, FRAME_MSGAPP);
     stream_reader_open(&peer->readers[FRAME_MESSAGE], peer, FRAME_MESSAGE);
     rtt_open(&peer->rtt, peer);

@@ -74,12 +74,14 @@ static void log_stream_reader_failure(struct stream_reader *reader,
                                       const char *why)
 {
     uint64_t now = net_now_ms(&peers_of(reader)->net);
+    struct logged_failure *logged =
+        &reader->logged[reader->picked < reader->peer->urls.upgraded];
 
-    if (strncmp(reader->logged, why, sizeof(reader->logged) - 1) == 0 &&
-        now - reader->logged_at_ms < STREAM_LOG_AGAIN_MS)
+    if (strncmp(logged->why, why, sizeof(logged->why) - 1) == 0 &&
+        now - logged->at_ms < STREAM_LOG_AGAIN_MS)
         return;
-    reader->logged_at_ms = now;
-    (void)snprintf(reader->logged, sizeof(reader->logged), "%s", why);
+    logged->at_ms = now;
+    (void)snprintf(logged->why, sizeof(logged->why), "%s", why);
     log_warn("could not open a TCP stream from remote peer",
              LOG_STR("stream-reader-type", frame_kind_name(reader->kind)),
              LOG_HEX("remote-peer-id", reader->peer->id),
@@ -185,7 +187,7 @@ static int on_stream_head(void *arg)
     /* The body of this response is an endless sequence of frames. */
     reader->streaming = true;
     metric_add(peer->metrics.streams, 1);
-    reader->logged[0] = '\0';
+    memset(reader->logged, 0, sizeof(reader->logged));
     net_timer_stop(&peer->peers->net, &reader->attempt);
     peer->runs_chorad =
         wire_parse_id(http1_value(&reader->reader, WIRE_ORIGIN), &origin);
@@ -197,6 +199,7 @@ static int on_stream_head(void *arg)
     peer->minor_version = wire_minor_version(&reader->reader);
     peer_active(peer);
     peer_note_dial(peer, true);
+    peer_urls_note_response(&peer->urls, reader->picked);
     death_stream_up(peer, true, reader->kind);
     log_info("established TCP streaming connection with remote peer",
              LOG_STR("stream-reader-type", frame_kind_name(reader->kind)),

@@ -72,7 +72,36 @@ void peer_urls_init_text(struct peer_urls *urls, const char *text)
 void peer_urls_close(struct peer_urls *urls)
 {
     urls_close(&urls->all);
-    urls->picked = 0;
+    *urls = (struct peer_urls){0};
+}
+
+void peer_urls_prefer_tls(struct peer_urls *urls)
+{
+    struct url_list all = {0};
+
+    for (size_t i = 0; i < urls->all.n; i++) {
+        struct url url = urls->all.items[i];
+
+        if (url.scheme != URL_HTTP)
+            continue;
+        url.scheme = URL_HTTPS;
+        url.text = mem_printf("https%s", strchr(url.text, ':'));
+        urls_add(&all, &url);
+        free(url.text);
+    }
+    urls->upgraded = all.n;
+    for (size_t i = 0; i < urls->all.n; i++)
+        urls_add(&all, &urls->all.items[i]);
+    urls_close(&urls->all);
+    urls->all = all;
+}
+
+void peer_urls_note_response(struct peer_urls *urls, size_t picked)
+{
+    if (picked >= urls->upgraded)
+        return;
+    urls->picked = picked;
+    urls->skips_http = true;
 }
 
 const struct url *peer_urls_pick(const struct peer_urls *urls)
@@ -82,6 +111,9 @@ const struct url *peer_urls_pick(const struct peer_urls *urls)
 
 void peer_urls_rotate(struct peer_urls *urls, size_t picked)
 {
-    if (urls->all.n > 0 && urls->picked == picked)
+    if (urls->all.n == 0 || urls->picked != picked)
+        return;
+    do
         urls->picked = (urls->picked + 1) % urls->all.n;
+    while (urls->skips_http && peer_urls_pick(urls)->scheme == URL_HTTP);
 }

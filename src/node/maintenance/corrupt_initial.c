@@ -16,6 +16,8 @@ static void ask_peer(const struct maintenance *maintenance,
         struct errmsg why = {""};
         struct peer_fetch f = {.url = *url,
                                .tls = maintenance->config->peer_tls,
+                               .prefers_tls =
+                                   maintenance->config->peer_prefers_tls,
                                .path = CORRUPT_PATH,
                                .request = request,
                                .timeout_ms = timeout_ms,

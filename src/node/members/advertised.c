@@ -28,15 +28,16 @@ static void warn_unregistered(const struct members *members,
                               const struct cluster_member *self,
                               const struct cluster_member *holder)
 {
-    log_warn(
-        "this member's peer URL differs from the registered one",
-        LOG_STR("advertised-peer-url", members->config->peer_urls[0]),
-        LOG_STR("registered-peer-url",
-                self->peer_urls[0] != NULL ? self->peer_urls[0] : ""),
-        LOG_HEX("member-registered-there", holder != NULL ? holder->id : 0),
-        LOG_STR("remedy", "check that the data directory belongs to this host; "
-                          "correct --initial-advertise-peer-urls, or run "
-                          "`etcdctl member update`"));
+    log_warn("this member's peer URL differs from the registered one",
+             LOG_STR("advertised-peer-url", members->config->peer_urls[0]),
+             LOG_STR("registered-peer-url",
+                     self->peer_urls[0] != NULL ? self->peer_urls[0] : ""),
+             LOG_HEX("member-registered-there",
+                     holder != NULL && holder != self ? holder->id : 0),
+             LOG_STR("remedy",
+                     "check that the data directory belongs to this host; "
+                     "correct --initial-advertise-peer-urls, or run "
+                     "`etcdctl member update`"));
 }
 
 void members_check_advertised(struct members *members)
@@ -56,8 +57,9 @@ void members_check_advertised(struct members *members)
         count_equal_urls(peers, self->peer_urls, own, &found, &missing) < 0)
         return;
     holder = cluster_find_at(cluster, own);
-    differs = holder != NULL ? holder != self : found == 0;
-    if (differs && !members->url_unregistered)
+    differs = found == 0 || (holder != NULL && holder != self);
+    if (differs && !members->url_unregistered &&
+        !members_tls_url_is_pending(members))
         warn_unregistered(members, self, holder);
     members->url_unregistered = differs;
     metric_set(members->metrics.urls_match, !differs && missing == 0);

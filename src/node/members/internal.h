@@ -25,6 +25,11 @@ void members_forget_peer(struct members *members, uint64_t id);
 uint64_t members_peer_with_minor(const struct members *members, unsigned from,
                                  unsigned to);
 
+/* ---- tls_url.c ---- */
+
+/* Returns whether this member has yet to register the https form of an http URL. */
+bool members_tls_url_is_pending(const struct members *members);
+
 /* ---- metrics.c ---- */
 
 /* Updates the metric series that are labeled with member ids and versions. */

@@ -23,11 +23,19 @@ const char *members_listener_mismatch(const struct members *members)
                     : !config->peer_listens_tls_only)
             return NULL;
     }
+    if (config->peer_prefers_tls)
+        return "this member's registered peer URL uses http, but "
+               "--listen-peer-urls uses https. It registers an advertised "
+               "https URL of the same host and port once it has a leader. "
+               "Start the other members, and check the server log for TLS "
+               "errors; or register the URL with `etcdctl member update`";
     if (config->peer_listens_tls_only)
         return "this member's registered peer URL uses http, but "
                "--listen-peer-urls uses https. Register the https URL with "
                "`etcdctl member update`, or listen on http again";
     return "this member's registered peer URL uses https, but "
-           "--listen-peer-urls uses http. Listen on https, or register the "
-           "http URL with `etcdctl member update`";
+           "--listen-peer-urls uses http. Restart it with its TLS settings "
+           "(with Compose, add `-f docker-compose.tls.yml`). To turn TLS off, "
+           "register each member's http URL with `etcdctl member update` "
+           "while the cluster runs with TLS, and then remove those settings";
 }

@@ -12,6 +12,7 @@ void members_check_quorum(struct members *members, uint64_t now_ns)
 {
     const struct engine *engine = members->engine;
     uint64_t quiet_ns = QUIET_ELECTION_TIMEOUTS * engine_election_ns(engine);
+    const char *mismatch;
 
     /* The first leader's term is at least 2. Before term 2, there is nothing to
      * recover. A member does not campaign during a replay. */
@@ -22,6 +23,13 @@ void members_check_quorum(struct members *members, uint64_t now_ns)
     if (now_ns - members->leader_seen_ns < quiet_ns ||
         !log_rate_is_due(&members->quorum_log_ns, now_ns, QUORUM_LOG_EVERY_NS))
         return;
+    mismatch = members_listener_mismatch(members);
+    if (mismatch != NULL) {
+        log_error("this member has no leader, and its peer listener does not "
+                  "match its registered peer URL",
+                  LOG_STR("remedy", mismatch));
+        return;
+    }
     log_warn(
         "this member has no leader; the cluster may have lost its quorum",
         LOG_NS("duration", now_ns - members->leader_seen_ns),

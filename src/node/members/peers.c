@@ -114,6 +114,7 @@ void members_connect(struct members *members, struct peers_config *config,
     config->cluster_id = members->domain->cluster_id;
     config->peer_urls = own->peer_urls;
     config->tls = own->peer_tls;
+    config->prefers_tls = own->peer_prefers_tls;
     config->version = CLUSTER_API_VERSION;
     config->min_cluster_version = CLUSTER_MIN_VERSION;
     config->heartbeat_ms = own->heartbeat_ms;

@@ -311,6 +311,7 @@ static void open_repair_transport(struct repair *repair)
         .cluster_id = target->log.metadata.cluster_id,
         .peer_urls = target->config->peer_urls,
         .tls = target->config->peer_tls,
+        .prefers_tls = target->config->peer_prefers_tls,
         .version = CLUSTER_API_VERSION,
         .min_cluster_version = CLUSTER_MIN_VERSION,
         .heartbeat_ms = target->config->heartbeat_ms,

@@ -24,7 +24,7 @@ struct peer_urls {
 static bool has_url(const char *const *urls, size_t n, const char *url)
 {
     for (size_t i = 0; i < n && urls[i] != NULL; i++)
-        if (url_same(urls[i], url))
+        if (url_same(urls[i], url) || url_gains_tls(url, urls[i]))
             return true;
     return false;
 }
@@ -46,6 +46,7 @@ static struct peer_fetch fetch_path(const struct boot *boot, const char *url,
     const struct node_config *config = boot->startup->config;
     struct peer_fetch f = {.url = url,
                            .tls = config->peer_tls,
+                           .prefers_tls = config->peer_prefers_tls,
                            .path = path,
                            .request = bytes_of_string(request),
                            .timeout_ms = STARTUP_ASK_TIMEOUT_MS,

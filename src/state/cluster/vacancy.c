@@ -39,7 +39,9 @@ struct cluster_member *cluster_member_at(struct cluster_member *members,
 {
     struct cluster_member *found = first_at(members, n, urls, is_same_text);
 
-    return found != NULL ? found : first_at(members, n, urls, url_same);
+    if (found == NULL)
+        found = first_at(members, n, urls, url_same);
+    return found != NULL ? found : first_at(members, n, urls, url_gains_tls);
 }
 
 const struct cluster_member *cluster_find_at(const struct cluster *cluster,

@@ -73,6 +73,15 @@ func TerminateTLS(t testing.TB, front, back, certFile, keyFile string) {
 	proxyTCP(t, front, back, func(caller, member net.Conn) { relay(tls.Server(caller, config), member) })
 }
 
+// OriginateTLS forwards the plain connections at `front` to `back` with TLS.
+func OriginateTLS(t testing.TB, front, back, certFile, keyFile string) {
+	t.Helper()
+	cert, err := tls.LoadX509KeyPair(certFile, keyFile)
+	Must(t, err)
+	config := &tls.Config{Certificates: []tls.Certificate{cert}, InsecureSkipVerify: true}
+	proxyTCP(t, front, back, func(caller, member net.Conn) { relay(caller, tls.Client(member, config)) })
+}
+
 // FilterPeerRequests registers a proxy as the member's peer URL. The proxy fails the requests
 // that `blocks` selects. Call it before the cluster knows the member.
 func (c *Cluster) FilterPeerRequests(s *Server, blocks func(*http.Request) bool) {
