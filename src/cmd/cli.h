@@ -73,6 +73,15 @@ struct cluster_options {
     bool dry_run;
 };
 
+/* How a command reaches the member in whose environment it runs. If `endpoint` is set, these
+ * replace the connection flags of the same names, none of which was given. */
+struct member_access {
+    const char *endpoint;
+    const char *cacert;
+    const char *cert;
+    const char *key;
+};
+
 /* Every flag of every command; commands name those they take. */
 struct options {
     struct flag_list prefixes;
@@ -80,8 +89,7 @@ struct options {
     struct cluster_options cluster;
     /* The member in whose environment the command runs, or NULL; see cmd/member_settings.h. */
     const struct member_settings *member;
-    /* That member's client URL if it replaces the default of `endpoints`, or NULL. */
-    const char *member_endpoint;
+    struct member_access member_access;
     const char *data_dir;
     const char *wal_dir;
     const char *to;

@@ -39,7 +39,7 @@ static bool names_cluster_of(const struct options *options,
         tls_extend_bundle(&trusted, bytes_of(ca->cert.data, ca->cert.len));
 
     buf_close(&trusted);
-    return is_same || options->member_endpoint != NULL ||
+    return is_same || options->member_access.endpoint != NULL ||
            tool_is_from_flag(options->endpoints, "ETCDCTL_ENDPOINTS");
 }
 

@@ -72,20 +72,20 @@ static int read_user(struct tool_connection *connection,
 int tool_connection_init(struct tool_connection *connection,
                          const struct options *options, struct errmsg *msg)
 {
+    struct member_access to = options->member_access;
     int err;
 
+    if (to.endpoint == NULL)
+        to = (struct member_access){options->endpoints, options->cacert,
+                                    options->cert, options->key};
     *connection = (struct tool_connection){
-        .config = {.ca_file = options->cacert,
-                   .cert_file = options->cert,
-                   .key_file = options->key,
+        .config = {.ca_file = to.cacert,
+                   .cert_file = to.cert,
+                   .key_file = to.key,
                    .skip_verify = options->insecure_skip_tls_verify,
                    .keepalive_timeout_ns = KEEPALIVE_TIMEOUT_NS,
                    .max_response_bytes = RESPONSE_BYTES_MAX}};
-    err = split_endpoints(connection,
-                          options->member_endpoint != NULL
-                              ? options->member_endpoint
-                              : options->endpoints,
-                          msg);
+    err = split_endpoints(connection, to.endpoint, msg);
     if (err == 0)
         err = flags_read_duration("--dial-timeout", options->dial_timeout, 1,
                                   &connection->config.connect_timeout_ns, msg);
@@ -181,7 +181,7 @@ static bool may_use_host(const struct tool_connection *connection,
                          const struct options *options)
 {
     return options->endpoints == tool_default_endpoints &&
-           options->member_endpoint == NULL &&
+           options->member_access.endpoint == NULL &&
            !client_config_has_tls(&connection->config) &&
            file_exists(MANAGED_DEFAULT_DIR);
 }

@@ -106,55 +106,44 @@ static const char *find_tls_endpoint(struct completion *c)
     return advertised->text;
 }
 
-struct client_files {
-    const char *ca;
-    const char *cert;
-    const char *key;
-};
-
 /* Without a managed host's admin certificate, the command presents the member's own, if the
  * member asks for one. A Kubernetes secret has the CA in ca.crt. */
-static struct client_files find_client_files(struct completion *c)
+static struct member_access find_client_files(struct completion *c)
 {
     const struct config_tls *tls = &c->config->client_tls;
     const char *dir = c->config->cluster_dir;
     const char *beside = path_beside(c, tls->cert_file, "ca.crt");
+    bool has_own = is_given(tls->client_cert_file);
 
     if (is_given(dir))
-        return (struct client_files){path_in(c, dir, "ca.pem"),
-                                     path_in(c, dir, "admin.pem"),
-                                     path_in(c, dir, "admin.key")};
+        return (struct member_access){.cacert = path_in(c, dir, "ca.pem"),
+                                      .cert = path_in(c, dir, "admin.pem"),
+                                      .key = path_in(c, dir, "admin.key")};
     if (!is_given(tls->trusted_ca_file))
-        return (struct client_files){.ca = file_exists(beside) ? beside : NULL};
-    if (is_given(tls->client_cert_file))
-        return (struct client_files){
-            tls->trusted_ca_file, tls->client_cert_file, tls->client_key_file};
-    return (struct client_files){tls->trusted_ca_file, tls->cert_file,
-                                 tls->key_file};
+        return (struct member_access){.cacert =
+                                          file_exists(beside) ? beside : NULL};
+    return (struct member_access){
+        .cacert = tls->trusted_ca_file,
+        .cert = has_own ? tls->client_cert_file : tls->cert_file,
+        .key = has_own ? tls->client_key_file : tls->key_file};
 }
 
 static void complete_tls_connection(struct completion *c)
 {
-    struct options *options = c->options;
-    const char *endpoint = find_tls_endpoint(c);
-    struct client_files files = find_client_files(c);
+    struct member_access found = find_client_files(c);
 
-    if (endpoint == NULL || (files.key != NULL && access(files.key, R_OK) != 0))
-        return;
-    options->member_endpoint = endpoint;
-    options->cacert = files.ca;
-    options->cert = files.cert;
-    options->key = files.key;
-    buf_printf(&c->taken, ", the endpoint %s", endpoint);
-    if (files.cert != NULL)
-        buf_printf(&c->taken, ", the certificate %s", files.cert);
+    found.endpoint = find_tls_endpoint(c);
+    if (found.endpoint != NULL &&
+        (found.key == NULL || access(found.key, R_OK) == 0))
+        c->options->member_access = found;
 }
 
 /* The endpoint and the TLS files are taken only together, so that the member's certificate never
  * goes to another server. */
 static void complete_connection(struct completion *c)
 {
-    struct options *options = c->options;
+    const struct options *options = c->options;
+    struct member_access *own = &c->options->member_access;
     const struct url *plain =
         find_tcp_url(&c->config->listen_client_urls, URL_HTTP);
 
@@ -165,10 +154,12 @@ static void complete_connection(struct completion *c)
         return;
     if (plain == NULL || is_given(c->config->cluster_dir))
         complete_tls_connection(c);
-    if (plain == NULL || options->member_endpoint != NULL)
-        return;
-    options->member_endpoint = local_url(c, plain);
-    buf_printf(&c->taken, ", the endpoint %s", options->member_endpoint);
+    if (plain != NULL && own->endpoint == NULL)
+        own->endpoint = local_url(c, plain);
+    if (own->endpoint != NULL)
+        buf_printf(&c->taken, ", the endpoint %s", own->endpoint);
+    if (own->cert != NULL)
+        buf_printf(&c->taken, ", the certificate %s", own->cert);
 }
 
 /* ---- the CA that signs client certificates ---- */
@@ -195,11 +186,13 @@ static bool wants_application_ca(const struct completion *c)
 {
     const struct config_tls *tls = &c->config->client_tls;
     const struct options *options = c->options;
+    const char *cacert = options->member_access.endpoint != NULL
+                             ? options->member_access.cacert
+                             : options->cacert;
 
     return tls->client_cert_auth && options->cluster.dir == NULL &&
            !tool_is_from_flag(options->endpoints, "ETCDCTL_ENDPOINTS") &&
-           options->cacert != NULL &&
-           file_is_same(options->cacert, tls->trusted_ca_file);
+           cacert != NULL && file_is_same(cacert, tls->trusted_ca_file);
 }
 
 /* "chorad certs" connects only to the cluster whose CA it uses. */

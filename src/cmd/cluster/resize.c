@@ -189,7 +189,10 @@ int resize_run(const struct options *options)
     err = retry_run(&retry, options, attempt_resize, &r);
     if (err < 0 && err != ERR_INVALID && options->best_effort &&
         !r.has_read_members)
-        err = tolerate_unread_members(&retry, &r, options->endpoints);
+        err = tolerate_unread_members(&retry, &r,
+                                      options->member_access.endpoint != NULL
+                                          ? options->member_access.endpoint
+                                          : options->endpoints);
     for (size_t n = 0; n < NUMBERS_MAX; n++)
         free(r.urls[n]);
     if (err == ERR_INVALID)

@@ -92,7 +92,8 @@ static int examine_cluster(const struct options *options,
         cluster->member_count = 0;
     doctor_collect_client(connection, options, cluster);
     if (dir != NULL)
-        doctor_collect_host(connection, dir, options->member_endpoint, cluster);
+        doctor_collect_host(connection, dir, options->member_access.endpoint,
+                            cluster);
     if (err < 0 && cluster->member_count > 0)
         cluster->members[0].error = doctor_text_of(
             others[0] != '\0' ? cluster->dead_endpoint.text : "");

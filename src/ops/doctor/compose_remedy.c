@@ -12,9 +12,7 @@ static const struct {
 } tasks[] = {
     [COMPOSE_TLS] = {"add the overlay docker-compose.tls.yml instead;",
                      "Turn on TLS"},
-    [COMPOSE_RENEW] = {"run \"docker compose run --rm certs chorad certs renew "
-                       "--out /certs\" on the host;",
-                       "Turn on TLS"},
+    [COMPOSE_RENEW] = {NULL, "Renew the certificates"},
     [COMPOSE_AUTH] = {"the overlay docker-compose.tls.yml requires client "
                       "certificates. For users,",
                       "Turn on authentication"},

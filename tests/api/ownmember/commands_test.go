@@ -76,7 +76,7 @@ func TestCommandsOnManagedHost(t *testing.T) {
 		t.Skip("needs root")
 	}
 	r := harness.Command(t, 5*harness.Patience(), "", nil, "unshare", "--mount", "--net", "--pid", "--fork",
-		"--mount-proc", "--kill-child", "bash", "testdata/host.sh", harness.Chorad(t), harness.TempDir(t))
+		"--mount-proc", "--kill-child", "bash", "testdata/host.sh", harness.Chorad(t), harness.TempDir(t), harness.Tool(t, "etcdctl"))
 	const acting = "Acting for the member m1 with the settings from /etc/default/chorad: "
 	r.Expect(t, 0, `(?s)`+acting+`the endpoint https://127.0.0.1:3379, the certificate /etc/chorad/cluster/admin.pem, `+
 		`the CA in /etc/chorad/cluster.\n.*`+acting+`the backup location.\n.*`+acting+`the data directory /var/lib/chorad.\n`)

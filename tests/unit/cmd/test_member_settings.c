@@ -118,7 +118,7 @@ static void invalid_settings_fail_only_if_needed(void **state)
     assert_int_equal(complete(F_DATA_DIR, ""), ERR_INVALID);
     assert_int_equal(complete(F_DATA_DIR, "--data-dir /copy"), 0);
     assert_int_equal(complete(CONNECTS, ""), 0);
-    assert_null(options.member_endpoint);
+    assert_null(options.member_access.endpoint);
 }
 
 static void config_file_replaces_the_variables(void **state)
@@ -152,10 +152,11 @@ static void plain_endpoint_is_the_listener(void **state)
     describe_member();
     set_client_urls("http://0.0.0.0:3379", "http://m1:4379");
     (void)complete(CONNECTS, "");
-    assert_string_equal(options.member_endpoint, "http://127.0.0.1:3379");
+    assert_string_equal(options.member_access.endpoint,
+                        "http://127.0.0.1:3379");
     set_variable("ETCDCTL_ENDPOINTS", "m2:2379");
     (void)complete(CONNECTS, "");
-    assert_null(options.member_endpoint);
+    assert_null(options.member_access.endpoint);
 }
 
 static void certificate_goes_only_to_the_member(void **state)
@@ -168,18 +169,18 @@ static void certificate_goes_only_to_the_member(void **state)
     set_variable("ETCD_CERT_FILE", write_file(*state, "tls.crt", ""));
     set_variable("ETCD_KEY_FILE", key);
     (void)complete(CONNECTS, "");
-    assert_string_equal(options.member_endpoint, "https://m1:2379");
-    assert_string_equal(options.cacert, ca);
-    assert_null(options.key);
+    assert_string_equal(options.member_access.endpoint, "https://m1:2379");
+    assert_string_equal(options.member_access.cacert, ca);
+    assert_null(options.member_access.key);
     set_variable("ETCD_TRUSTED_CA_FILE", ca);
     (void)complete(CONNECTS, "");
-    assert_string_equal(options.key, key);
+    assert_string_equal(options.member_access.key, key);
     (void)complete(CONNECTS, "--endpoints https://other:2379");
-    assert_null(options.cacert);
-    assert_null(options.key);
+    assert_null(options.member_access.cacert);
+    assert_null(options.member_access.key);
     (void)complete(CONNECTS, "--cacert other.pem");
-    assert_null(options.member_endpoint);
-    assert_null(options.key);
+    assert_null(options.member_access.endpoint);
+    assert_null(options.member_access.key);
 }
 
 static void ca_signs_only_for_its_own_cluster(void **state)

@@ -1,7 +1,8 @@
 #!/bin/bash
 # Runs commands without flags on a managed host with the system's paths. It needs private mount,
-# network and PID namespaces. Arguments: chorad, an empty directory.
+# network and PID namespaces. Arguments: chorad, an empty directory, etcdctl.
 set -eu
+etcdctl=$3
 mount -t tmpfs tmpfs "$2"
 cd "$2"
 mkdir upper work
@@ -24,6 +25,14 @@ until ./chorad app list -w json 2>/dev/null | grep -q '"auth_enabled":true'; do
     sleep 0.2
 done
 ./chorad app add agent --prefix /a/
+(
+    # shellcheck disable=SC1091 # "app add" has written it
+    . agent/etcdctl.env
+    "$etcdctl" put /a/key kept
+    "$etcdctl" del /a/key
+)
+undo=$(./chorad history /a/key | grep -o 'chorad undo .*')
+eval "./$undo --yes"
 ./chorad backup now
 ./chorad backup prune
 kill $!
