@@ -128,6 +128,8 @@ chorad_module(node_standing node_remote identity
 chorad_module(node_members node_standing json
   DIR members HEADERS node/members.h)
 chorad_module(node_rejoin node_members etcd_files DIR rejoin HEADERS node/rejoin.h)
+chorad_module(node_other_clusters node_members json DIR other_clusters
+  HEADERS node/other_clusters.h node/other_clusters/compare.h)
 chorad_module(node_audit node_members audit
   DIR audit HEADERS node/audit.h chorad/node_audit.h)
 chorad_module(node_leases node_audit codec DIR leases
@@ -141,9 +143,9 @@ chorad_module(node_repair node_snapshot DIR repair HEADERS node/repair.h chorad/
 chorad_module(node_backup node_members backup_io filter snapshot
   DIR backup HEADERS node/backup.h node/backup_request.h)
 chorad_module(node_peer_api node_leases node_tokens node_repair node_rejoin node_backup json
-  DIR peer_api HEADERS node/peer_api.h)
+  node_other_clusters DIR peer_api HEADERS node/peer_api.h)
 chorad_module(node_startup node_repair node_rejoin node_maintenance node_backup
-  import continuity recovery DIR startup HEADERS node/startup.h)
+  node_other_clusters import continuity recovery DIR startup HEADERS node/startup.h)
 chorad_module(node node_peer_api node_startup node_backup DIR .)
 
 # services_call is shared by all gRPC services; services registers them.

@@ -11,7 +11,8 @@
  *                  founded empty, or the revision of the restored snapshot. 0
  *                  is unknown. Other restores store a number with the top bit
  *                  set: a hash of the restored state for a backup or a data
- *                  directory, and a random number for a managed cluster.
+ *                  directory, and a random number for a managed cluster or with
+ *                  `restored_ms`.
  *   history id     A name for the history, chosen by its first leader. A recovery
  *                  changes it. It plays no part in the comparison below.
  *
@@ -19,7 +20,8 @@
  *   Each member keeps a table from member ids to directory ids, its own included, and
  *   sends it with every peer request and stream. Two members conflict if their origins
  *   differ, or if their tables differ for any member. Members that conflict exchange
- *   no messages. Otherwise each adds the other's entries to its table.
+ *   no messages. Otherwise each adds the other's entries to its table. While a member
+ *   has `restored_ms`, it also conflicts with one that has keys of an unknown origin.
  *
  *   A peer is new until its Raft log has an entry from a leader. A member without a leader
  *   defers an unknown new peer until it reaches a majority of the voters, whose tables may
@@ -42,9 +44,9 @@
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
  * first=1, forced-history=1, maybe-copy=1, alone=1, lost=1, unchecked=1 and removed=1 are
- * present only while they are set, and so are restored-ms, parent, parent-index, backup-url, backup-history and
- * backup-encrypted=1. The file never has the field new=1, and only the file has saves
- * and restored-sum.
+ * present only while they are set, and so are restored-ms, parent, parent-index, backup-url,
+ * backup-history and backup-encrypted=1. The file never has the field new=1, and only the file
+ * has saves, restored-sum, idle-ms, idle-index and idle-term.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
  * the WAL is on another volume, and replaces a missing or older file. A restore writes one
@@ -67,12 +69,21 @@ struct identity_entry {
     uint64_t directory; /* 0: a founder that has not reported yet */
 };
 
+/* The time since which the WAL has ended with this entry. */
+struct identity_idle {
+    uint64_t since_ms; /* on the wall clock */
+    uint64_t index;
+    uint64_t term;
+};
+
 struct identity {
     uint64_t origin;
     /* continuity_sum_store of the restored store, or 0. Releases up to 0.4.0 drop it. */
     uint64_t restored_sum;
     /* The wall-clock time of a restore whose cluster the other members have yet to join, or 0. */
     uint64_t restored_ms;
+    /* As of the last startup. A member follows only a later restore (node/other_clusters.h). */
+    struct identity_idle idle;
     uint64_t history;      /* 0: none has been chosen or learned yet */
     uint64_t history_term; /* in which it was chosen; the highest term wins */
     bool first; /* it is known that no recovery has preceded this history */

@@ -42,6 +42,8 @@ struct node_config {
     bool peer_listens_plain_only;
     /* All peer listeners and advertised peer URLs use TLS; see members/tls_url.c. */
     bool peer_prefers_tls;
+    /* Those of --initial-cluster, if that is set. NULL-terminated, or NULL. */
+    const char *const *initial_peer_urls;
     const char *const *client_urls; /* advertised; NULL-terminated */
     /* The URLs of this member's console, which other members pass on to
      * browsers. NULL-terminated, or NULL. */
@@ -78,6 +80,8 @@ struct node_config {
     bool bootstrap_require_all;
     /* Replaces itself after losing its data, and as leader lets others do so. */
     bool auto_rejoin;
+    /* Gives up its data for a restore that was made on a peer (node/other_clusters.h). */
+    bool follows_restores;
     /* The member runs under `chorad cluster start`, with this --start-empty-after or "". */
     bool resizable;
     const char *start_empty_after;

@@ -187,6 +187,10 @@ int wal_contents_check_applied(const struct wal_contents *contents,
  * false. An unreadable one is an error, because it may contain a WAL. */
 int wal_exists(const char *dir, bool *exists, struct errmsg *msg);
 
+/* Returns the modification time of the last segment in Unix milliseconds, or 0 if there is no
+ * segment. After an error it returns UINT64_MAX. */
+uint64_t wal_modified_ms(const char *dir);
+
 /* Like wal_read, but starts at the oldest segment, so that every record is verified.
  * `contents->snapshot` is the position before the first entry, with term 0 if that is
  * unknown. Sets *segments to the number of segments. */

@@ -221,6 +221,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
     members_check_quorum(&node->members, now_ns);
     members_check_own_removal(&node->members);
     rejoin_check(&node->rejoin);
+    other_clusters_check(&node->other_clusters, now_ns);
     members_check_versions(&node->members, now_ns);
     maintenance_check(&node->maintenance, now_ns);
     if (maintenance_check_own_hash(&node->maintenance,

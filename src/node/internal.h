@@ -10,6 +10,7 @@
  *   standing     decides whether this member may vote and serve
  *   members      manages the membership, the transport and the cluster version
  *   rejoin       replaces a member that lost its data
+ *   other_clusters  finds separate and restored clusters at the peers' URLs
  *   audit        records changes in the audit log, and searches those of all members
  *   leases       renews, queries and expires leases
  *   tokens       shares simple tokens with the other members, and saves them
@@ -33,6 +34,7 @@
 #include "node/leases.h"
 #include "node/maintenance.h"
 #include "node/members.h"
+#include "node/other_clusters.h"
 #include "node/peer_api.h"
 #include "node/quota.h"
 #include "node/rejoin.h"
@@ -50,6 +52,7 @@ struct node {
     struct standing *standing;
     struct members members;
     struct rejoin rejoin;
+    struct other_clusters other_clusters;
     struct auditor auditor;
     struct leases leases;
     struct token_pulls token_pulls;

@@ -20,6 +20,7 @@ static void tie_parts(struct node *node)
     list_init(&members->remote.forwards);
     members->standing = node->standing = standing_new(config, &members->remote);
     node->rejoin.members = members;
+    node->other_clusters.members = members;
     auditor_init(&node->auditor, members);
     node->leases = (struct leases){.engine = engine,
                                    .domain = domain,
@@ -50,6 +51,7 @@ static void tie_parts(struct node *node)
                                      .standing = node->standing,
                                      .members = members,
                                      .rejoin = &node->rejoin,
+                                     .other_clusters = &node->other_clusters,
                                      .snapshotter = &node->snapshotter,
                                      .maintenance = &node->maintenance,
                                      .damage = &node->damage,
@@ -59,6 +61,7 @@ static void tie_parts(struct node *node)
                                        .standing = node->standing,
                                        .members = members,
                                        .rejoin = &node->rejoin,
+                                       .other_clusters = &node->other_clusters,
                                        .auditor = &node->auditor,
                                        .leases = &node->leases,
                                        .damage = &node->damage,
@@ -120,6 +123,7 @@ static void close_parts(struct node *node)
     token_file_save(&node->token_file);
     domain_close(&node->domain);
     rejoin_close(&node->rejoin);
+    other_clusters_close(&node->other_clusters);
     members_close(&node->members);
     startup_close(&node->startup);
 }
@@ -163,6 +167,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     scrub_open(&node->scrub, node->config.repair_failed, clock_mono_ns());
     members_metrics_open(&node->members);
     rejoin_open(&node->rejoin);
+    other_clusters_open(&node->other_clusters);
     leases_open(&node->leases);
     token_file_open(&node->token_file, &node->domain);
     node_health_metrics_open(node);

@@ -5,6 +5,7 @@
 
 #include "node/leases.h"
 #include "node/members.h"
+#include "node/other_clusters.h"
 #include "node/rejoin.h"
 #include "node/repair.h"
 #include "node/snapshot.h"
@@ -15,6 +16,7 @@ struct peer_api {
     struct standing *standing;
     struct members *members;
     struct rejoin *rejoin;
+    struct other_clusters *other_clusters;
     struct auditor *auditor;
     struct leases *leases;
     struct snapshotter *snapshotter;

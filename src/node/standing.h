@@ -149,6 +149,15 @@ int standing_begin_forcing(struct standing *standing, struct errmsg *msg);
 int standing_end_forcing(struct standing *standing, bool by_flag, uint64_t term,
                          struct errmsg *msg);
 
+/* ---- restore.c: restores that the other members follow (node/other_clusters.h) ---- */
+
+void standing_note_awaits_peers(struct standing *standing, bool awaits);
+/* Records `idle` durably. Call it before Raft opens. */
+int standing_note_idle(struct standing *standing, struct identity_idle idle,
+                       struct errmsg *msg);
+/* This member no longer tells its peers to join its restored cluster. */
+void standing_end_restore(struct standing *standing);
+
 /* ---- directory_check.c: peers whose data directory was replaced ---- */
 
 /* Gives the current identity to the transport. */

@@ -10,11 +10,13 @@
  * 1. Raft opens once, and only with a sound store.
  * 2. Raft opens a WAL that lacks acknowledged entries only to force a new cluster.
  * 3. Only a member without data gets a new WAL.
- * 4. Data is moved aside only before Raft opens, and while the others have a quorum. */
+ * 4. Data is moved aside only before Raft opens, and while the others have a quorum or
+ *    a peer has been restored since the member's last entry. */
 #ifndef CHORAD_NODE_STARTUP_H
 #define CHORAD_NODE_STARTUP_H
 
 #include "node/maintenance.h"
+#include "node/other_clusters.h"
 #include "node/rejoin.h"
 #include "node/repair.h"
 
@@ -28,6 +30,7 @@ struct startup {
     struct standing *standing;
     struct members *members;
     struct rejoin *rejoin;
+    struct other_clusters *other_clusters;
     struct snapshotter *snapshotter;
     struct maintenance *maintenance;
     struct damage *damage;

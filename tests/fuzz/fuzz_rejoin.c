@@ -1,10 +1,13 @@
-/* Fuzzes the member and the member list in rejoin requests and offers, and the rejoin
- * file. */
+/* Fuzzes the member and the member list in rejoin requests and offers, the rejoin
+ * file, and the description that a member sends for a comparison. */
 #include "chorad/cluster.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/checked_text.h"
+#include "node/other_clusters/compare.h"
 #include "node/rejoin/state.h"
+
+#include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -31,6 +34,25 @@ static void fuzz_state(struct bytes file)
     buf_close(&text);
 }
 
+static void fuzz_view(struct bytes request)
+{
+    const struct member_view own = {
+        .identity = {.origin = 7, .restored_ms = 1000}, .idle_ms = 1};
+    const struct compare_facts facts = {true, 2, 2000};
+    struct member_view first;
+    struct member_view second;
+    char *text;
+
+    if (member_view_parse(request, &first) < 0)
+        return;
+    text = member_view_format(&first, (const char *const[]){"a", NULL});
+    /* Formatting adds fields, so the identity may have become too long. */
+    if (member_view_parse(bytes_of_string(text), &second) == 0)
+        CHECK(compare_members(&own, &first, &facts) ==
+              compare_members(&own, &second, &facts));
+    free(text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char *own_urls[] = {(char[]){"a"}, NULL};
@@ -39,6 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct cluster_list list;
     struct buf file = {0};
 
+    fuzz_view(bytes_of(data, size));
     fuzz_state(bytes_of(data, size));
     /* The fuzzer would rarely find a valid checksum. */
     checked_text_format(1, bytes_of(data, size), &file);

@@ -31,6 +31,7 @@ struct app {
     struct host_tasks *managed; /* NULL without a --cluster-dir */
     struct listeners *listeners;
     const char **peer_urls;
+    const char **initial_peer_urls;
     const char **client_urls;
     const char **console_urls;
     struct node_transfer handing_over;

@@ -38,6 +38,17 @@ static const char **url_texts(const struct url_list *urls)
     return texts;
 }
 
+/* The same for the first peer URL of each member in --initial-cluster. */
+static const char **initial_peer_urls(const struct config *c)
+{
+    size_t n = config_is_set(c, "initial-cluster") ? c->n_members : 0;
+    const char **texts = mem_zalloc((n + 1) * sizeof(char *));
+
+    for (size_t i = 0; i < n; i++)
+        texts[i] = c->members[i].peer_urls.items[0].text;
+    return texts;
+}
+
 /* As in etcd, a cost that is out of range does not prevent startup. */
 static unsigned bcrypt_cost(const struct config *c)
 {
@@ -127,6 +138,8 @@ static struct node_config node_settings(struct app *app)
     config.peer_listens_plain_only = tls_urls == 0;
     config.peer_prefers_tls =
         config.peer_listens_tls_only && count_tls_urls(own_urls) == own_urls->n;
+    app->initial_peer_urls = initial_peer_urls(app->config);
+    config.initial_peer_urls = app->initial_peer_urls;
     config.client_urls = app->client_urls;
     config.console_urls = app->console_urls;
     config.peer_tls = certificates_tls(app->peer_tls);
@@ -342,6 +355,7 @@ int app_run(const struct config *config)
     certificates_close(app.client_tls);
     certificates_close(app.peer_tls);
     free(app.peer_urls);
+    free(app.initial_peer_urls);
     free(app.client_urls);
     free(app.console_urls);
     if (app.restarts)

@@ -5,10 +5,12 @@
 #include "replay.h"
 #include "chorad/base/file.h"
 #include "chorad/base/rare.h"
+#include "chorad/base/units.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 char *wal_segment_path(const char *dir, struct wal_name name)
@@ -310,6 +312,27 @@ int wal_exists(const char *dir, bool *exists, struct errmsg *msg)
     if (err == 0)
         free(names);
     return err == ERR_NOTFOUND ? 0 : err;
+}
+
+uint64_t wal_modified_ms(const char *dir)
+{
+    struct wal_name *names;
+    size_t count;
+    struct stat st = {0};
+    int err = wal_dir_list(dir, &names, &count, NULL);
+
+    if (err < 0)
+        return err == ERR_NOTFOUND ? 0 : UINT64_MAX;
+    if (count > 0) {
+        char *path = wal_segment_path(dir, names[count - 1]);
+
+        err = stat(path, &st);
+        free(path);
+    }
+    free(names);
+    return err != 0 ? UINT64_MAX
+                    : ((uint64_t)st.st_mtim.tv_sec * 1000) +
+                          ((uint64_t)st.st_mtim.tv_nsec / NS_PER_MS);
 }
 
 int wal_read_whole(const char *dir, const struct wal_options *options,

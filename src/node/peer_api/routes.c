@@ -130,6 +130,15 @@ static void on_rejoin(void *arg, struct peers_request *request,
     rejoin_serve(api->rejoin, request, query);
 }
 
+static void on_compare(void *arg, struct peers_request *request,
+                       const struct peers_query *query)
+{
+    const struct peer_api *api = arg;
+
+    if (route_method(request, query, "GET"))
+        other_clusters_serve(api->other_clusters, request, query->body);
+}
+
 static void on_repair(void *arg, struct peers_request *request,
                       const struct peers_query *query)
 {
@@ -294,6 +303,7 @@ const struct peers_route peer_api_routes[] = {
     {MEMBER_STATUS_PATH, on_status},
     {STANDING_PROCESS_PATH, on_process},
     {STANDING_DIALED_PATH, on_dialed_by_peer},
+    {COMPARE_PATH, on_compare},
     {REPAIR_PATH, on_repair},
     {BACKUP_REQUEST_PATH, on_backup},
     {AUDIT_SEARCH_PATH, on_audit},

@@ -11,6 +11,7 @@ struct standing_facts standing_facts(const struct standing *standing)
         .awaits_founders = identity_awaited(&standing->identity) != 0,
         .awaits_admission = standing->awaits_admission,
         .awaits_own_url = standing->own_url.awaited,
+        .awaits_peers = standing->awaits_peers,
         .wal_unchecked = standing->identity.wal_unchecked,
         .loss_suspected = standing->loss_claim.term != 0,
         .lost_entries = standing->lost_entries,

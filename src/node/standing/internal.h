@@ -72,6 +72,9 @@ struct standing {
     bool
         joins_unused_cluster; /* it was founded or restored, but has not served */
 
+    /* restore.c */
+    bool awaits_peers;
+
     /* removal.c */
     enum own_removal removal;
     uint64_t removed_stop_ns; /* 0: not due */

@@ -16,6 +16,9 @@ static enum standing_messages decide_messages(
      * that lacks them too. */
     if (facts->loss_suspected || facts->wal_unchecked)
         return STANDING_NO_VOTES;
+    /* After an election it could no longer follow a restore (node/other_clusters.h). */
+    if (facts->awaits_peers)
+        return STANDING_NO_VOTES;
     return STANDING_ALL_MESSAGES;
 }
 

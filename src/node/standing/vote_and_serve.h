@@ -12,6 +12,9 @@ struct standing_facts {
     bool awaits_admission; /* the leader's identity, during a rejoin */
     bool awaits_own_url;   /* the first result of the check for a copy */
 
+    bool
+        awaits_peers; /* one of them may have been restored; it delays only votes */
+
     /* Its WAL. */
     bool wal_unchecked;  /* no store showed how far it must reach */
     bool loss_suspected; /* a heartbeat commits entries that it lacks */

@@ -173,10 +173,34 @@ static bool quorum_matters(const struct boot *boot, enum startup_fact peers)
     return startup_decide(&facts)->action != ACTION_RUN;
 }
 
+/* Returns whether the peer tells this member to join its restored cluster, whose members
+ * `response` lists. */
+static bool asks_to_follow(const struct boot *boot, const char *url,
+                           const struct peer_report *response)
+{
+    const struct node_config *config = boot->startup->config;
+    struct peer_fetch f;
+    char *request;
+
+    if (!config->follows_restores ||
+        !startup_is(&boot->facts, INSTRUCTION_NONE) ||
+        report_listed_at(&response->members, config->peer_urls) == NULL)
+        return false;
+    request = boot_describe_member(boot);
+    f = fetch_path(boot, url, COMPARE_PATH, request);
+    buf_close(&f.body);
+    free(request);
+    return f.status == COMPARE_RESTORED;
+}
+
 static struct peer_report ask_peer_at(const struct boot *boot, const char *url)
 {
     struct peer_report response = ask_for_offer(boot, url);
 
+    if (asks_to_follow(boot, url, &response)) {
+        response.peers = PEERS_RESTORED;
+        return response;
+    }
     if (!quorum_matters(boot, response.peers) ||
         !serves_with_quorum(boot, url, response.cluster_id))
         return response;
@@ -227,8 +251,10 @@ void boot_ask_peers(struct boot *boot)
         struct peer_report response = ask_peer_at(boot, urls.items[i]);
 
         report_merge(report, &response);
+        /* A restored peer may be among the remaining ones. */
         if (report->peers == PEERS_OFFERING &&
-            (report->quorum || !quorum_matters(boot, report->peers)))
+            (report->quorum || (!startup->config->follows_restores &&
+                                !quorum_matters(boot, report->peers))))
             break;
     }
     if (is_forced_copy(boot))

@@ -59,6 +59,17 @@ const struct startup_row startup_table[] = {
      "a new cluster cannot start from damaged data; choose another member, or "
      "restore a backup"},
 
+    /* A restore on one member, which the others follow. */
+    {{WAL_NONE, REJOIN_PENDING, PEERS_RESTORED},
+     ACTION_CANCEL_REJOIN,
+     "a restored cluster expects this member, so it needs no new id"},
+    {{WAL_NONE, PEERS_RESTORED},
+     ACTION_JOIN,
+     "a restored cluster expects this member"},
+    {{PEERS_RESTORED},
+     ACTION_FOLLOW_RESTORE,
+     "another member has been restored since this member's last write"},
+
     /* Under `chorad cluster start`, every member has the settings of a founder,
      * and its volume may be left from a member that a resize removed. */
     {{PEERS_UNASKED, RESIZE_ON},

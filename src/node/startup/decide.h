@@ -70,6 +70,7 @@ enum startup_fact {
     PEERS_REFUSING,  /* listed by a peer without --auto-rejoin */
     PEERS_OTHER_HISTORY,
     PEERS_OFFERING,
+    PEERS_RESTORED, /* listed by a peer that was restored after this member's last entry */
 
     /* Whether the others serve without this member. */
     QUORUM_NO = STARTUP_GROUP(11),
@@ -106,6 +107,7 @@ enum startup_action {
     ACTION_RECOVER,
     ACTION_REPAIR,
     ACTION_REJOIN,
+    ACTION_FOLLOW_RESTORE, /* give up the data, and restart to join */
     ACTION_REFUSE_CLIENTS, /* but continue in Raft */
     ACTION_ALARM,
     ACTION_LEAVE, /* shut down as a removed member */

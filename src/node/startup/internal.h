@@ -57,7 +57,7 @@ const struct cluster_member *report_listed_at(const struct cluster_list *list,
 void report_merge(struct peer_report *report, struct peer_report *response);
 void report_to_facts(const struct peer_report *report,
                      struct startup_facts *facts);
-/* Describes a join as the learner of PEERS_ADDED. Moves the member list to `start`. */
+/* Describes a join under the id that the report lists. Moves the member list to `start`. */
 void report_to_join(struct peer_report *report,
                     const struct node_config *config,
                     struct cluster_start *start);
@@ -75,7 +75,8 @@ struct boot {
     struct errmsg cause; /* the damage that was found, or "" */
 
     struct wal_contents log;
-    uint64_t applied; /* by the store */
+    uint64_t wal_modified_ms; /* before this startup */
+    uint64_t applied;         /* by the store */
     uint64_t applied_term;
     bool lacked_store; /* its file was missing or empty before this startup */
     bool lacked_store_dir; /* and so was member/kv */
@@ -118,6 +119,16 @@ bool boot_wal_is_restored(const struct boot *boot);
 /* Sets WAL_FOREIGN if --wal-dir or the WAL's identity file does not belong to a restored data
  * directory. `marked` means that chorad has marked the store as restored. */
 int boot_inspect_restore(struct boot *boot, bool marked, struct errmsg *msg);
+
+/* ---- follow_restore.c ---- */
+
+struct identity_idle boot_idle(const struct boot *boot);
+/* Returns the body of GET COMPARE_PATH. The caller frees it. */
+char *boot_describe_member(const struct boot *boot);
+/* Whether the member had joined a cluster, but stopped before it received an entry. */
+bool boot_is_interrupted_join(const struct boot *boot);
+/* Moves the data to before-restore-TIME. The store and the WAL must be closed. */
+int boot_yield_to_restore(const struct boot *boot, struct errmsg *msg);
 
 /* ---- first_term.c ---- */
 

@@ -262,12 +262,13 @@ static void request_repair(struct monitor *monitor)
 }
 
 static void request_rejoin(struct monitor *monitor,
-                           const struct startup_row *row)
+                           const struct startup_row *row,
+                           const struct peer_report *report)
 {
     const struct startup *startup = monitor->startup;
     struct cluster_start start = {0};
     struct errmsg msg = {""};
-    int err = report_to_rejoin(&monitor->report, startup->config, &start, &msg);
+    int err = report_to_rejoin(report, startup->config, &start, &msg);
 
     if (err == 0)
         err = rejoin_write_pending(startup->config, &start, &msg);
@@ -320,7 +321,13 @@ static void act_on_decision(struct monitor *monitor,
         request_repair(monitor);
         break;
     case ACTION_REJOIN:
-        request_rejoin(monitor, row);
+        request_rejoin(monitor, row, &monitor->report);
+        break;
+    case ACTION_FOLLOW_RESTORE:
+        request_rejoin(monitor, row,
+                       &(struct peer_report){
+                           .cluster_id = startup->domain->cluster_id,
+                           .members = startup->other_clusters->restored});
         break;
     case ACTION_LEAVE:
         standing_stop_when_due(startup->standing, now_ns);
@@ -353,6 +360,8 @@ void startup_check(struct startup *startup, uint64_t now_ns)
     if (now_ns < monitor->report_ends_ns &&
         memcmp(&facts, &monitor->asked_with, sizeof(facts)) == 0)
         report_to_facts(&monitor->report, &facts);
+    if (startup->other_clusters->restored.n > 0)
+        startup_set(&facts, PEERS_RESTORED);
     act_on_decision(monitor, &facts, now_ns);
 }
 

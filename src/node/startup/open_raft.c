@@ -28,7 +28,7 @@ static int remove_empty_wal(struct startup *startup, struct errmsg *msg)
 }
 
 /* Creates the WAL, or reuses an empty one with the same ids that an interrupted
- * first startup has left. */
+ * first startup has left. A restored cluster can have the ids of the one that it replaces. */
 static int create_wal(struct boot *boot, struct errmsg *msg)
 {
     struct startup *startup = boot->startup;
@@ -40,7 +40,8 @@ static int create_wal(struct boot *boot, struct errmsg *msg)
     CHECK(!boot_has_data(boot));
     if (startup->engine->wal != NULL) {
         if (ids->node_id == boot->start->self &&
-            ids->cluster_id == boot->start->cluster_id)
+            ids->cluster_id == boot->start->cluster_id &&
+            !startup_is(&boot->facts, PEERS_RESTORED))
             return 0;
         err = remove_empty_wal(startup, msg);
     }
@@ -112,6 +113,9 @@ static int load_member(struct boot *boot, enum startup_action action,
         err =
             standing_load_identity(startup->standing, startup->wal_dir,
                                    boot->start, boot->log.hard_state.term, msg);
+    startup->other_clusters->idle_since_ms = boot_idle(boot).since_ms;
+    if (err == 0 && startup->config->follows_restores)
+        err = standing_note_idle(startup->standing, boot_idle(boot), msg);
     if (err < 0)
         return err;
     return standing_note_force_flag(startup->standing,

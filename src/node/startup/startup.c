@@ -111,12 +111,15 @@ static int clear_for_rejoin(struct boot *boot, struct errmsg *msg)
         return err;
     CHECK(startup->engine->raft == NULL);
     if (boot_has_data(boot))
-        CHECK(startup_is(&boot->facts, QUORUM_YES));
+        CHECK(startup_is(&boot->facts, QUORUM_YES) ||
+              startup_is(&boot->facts, PEERS_RESTORED));
     (void)wal_close(startup->engine->wal, NULL);
     startup->engine->wal = NULL;
     domain_close(startup->domain);
     *startup->domain = (struct domain){0};
-    if (boot_has_data(boot))
+    if (boot_has_data(boot) && startup_is(&boot->facts, PEERS_RESTORED))
+        err = boot_yield_to_restore(boot, msg);
+    else if (boot_has_data(boot))
         err = rejoin_move_aside(
             startup->config, boot->start,
             (struct rejoin_move){.empty_store = boot->empty_store,
@@ -180,11 +183,28 @@ static int refuse_startup(const struct boot *boot,
         id, id);
 }
 
+/* Puts the ids of the running cluster into boot->start. */
+static int describe_join(struct boot *boot, struct errmsg *msg)
+{
+    const struct node_config *config = boot->startup->config;
+    /* The config's `join` needs a cluster version, which a restored cluster lacks until it has
+     * elected a leader. */
+    bool trusts_report = startup_is(&boot->facts, PEERS_RESTORED) ||
+                         (startup_is(&boot->facts, PEERS_EXPECTING) &&
+                          boot_is_interrupted_join(boot));
+
+    standing_note_join(boot->startup->standing, &boot->report.members);
+    if (trusts_report || startup_is(&boot->facts, PEERS_ADDED))
+        report_to_join(&boot->report, config, boot->start);
+    return trusts_report || config->join == NULL
+               ? 0
+               : config->join(config->arg, boot->start, msg);
+}
+
 /* Carries out the action that ends the startup. */
 static int conclude_startup(struct boot *boot, const struct startup_row *row,
                             struct errmsg *msg)
 {
-    const struct node_config *config = boot->startup->config;
     int err = 0;
 
     switch (row->action) {
@@ -193,13 +213,10 @@ static int conclude_startup(struct boot *boot, const struct startup_row *row,
     case ACTION_REPAIR:
         return begin_repair(boot, msg);
     case ACTION_REJOIN:
+    case ACTION_FOLLOW_RESTORE:
         return begin_rejoin(boot, row, msg);
     case ACTION_JOIN:
-        standing_note_join(boot->startup->standing, &boot->report.members);
-        if (startup_is(&boot->facts, PEERS_ADDED))
-            report_to_join(&boot->report, config, boot->start);
-        if (config->join != NULL)
-            err = config->join(config->arg, boot->start, msg);
+        err = describe_join(boot, msg);
         break;
     case ACTION_FOUND:
         if (startup_is(&boot->facts, PEERS_OTHER_CLUSTER))
@@ -258,7 +275,9 @@ static int read_initial_cluster(struct boot *boot, struct errmsg *msg)
         (config->auto_rejoin && boot->cause.text[0] != '\0'))
         err = config->start(config->arg, boot->start, msg);
     startup_set(&boot->facts,
-                boot->start->join ? INITIAL_EXISTING : INITIAL_NEW);
+                boot->start->join || boot_is_interrupted_join(boot)
+                    ? INITIAL_EXISTING
+                    : INITIAL_NEW);
     return required ? err : 0;
 }
 
@@ -273,6 +292,7 @@ int startup_run(struct startup *startup, struct cluster_start *start,
         mem_strdup(data_wal_path(config->data_dir, config->wal_dir).text);
     startup->snapshotter->dir =
         mem_strdup(data_path(config->data_dir, DATA_SNAP).text);
+    boot.wal_modified_ms = wal_modified_ms(startup->wal_dir);
     err = snap_dir_find(config->data_dir, &boot.is_snap_removed, msg);
     if (err == 0)
         err = data_dir_sync(config->data_dir, msg);

@@ -67,6 +67,13 @@ bool identity_differs_for(const struct identity *a, const struct identity *b,
                                identity_directory(b, member));
 }
 
+/* A member that joins a restored cluster learns its origin before it receives any key. */
+static bool predates_restore(const struct identity *old,
+                             const struct identity *restored)
+{
+    return restored->restored_ms != 0 && old->origin == 0 && old->revision > 1;
+}
+
 enum identity_verdict identity_compare(const struct identity *own,
                                        const struct identity *peer,
                                        uint64_t *member)
@@ -77,7 +84,8 @@ enum identity_verdict identity_compare(const struct identity *own,
             return IDENTITY_OTHER_DIRECTORY;
     }
     *member = 0;
-    return known_and_different(own->origin, peer->origin)
+    return known_and_different(own->origin, peer->origin) ||
+                   predates_restore(own, peer) || predates_restore(peer, own)
                ? IDENTITY_OTHER_ORIGIN
                : IDENTITY_SAME;
 }
@@ -123,8 +131,10 @@ bool identity_adopt_history(struct identity *own, const struct identity *peer)
         own->first = peer->first;
         own->forced_history = peer->forced_history;
     }
-    if (takes_origin)
+    if (takes_origin) {
         own->origin = peer->origin;
+        own->restored_ms = peer->restored_ms;
+    }
     if (takes_parent) {
         own->parent = peer->parent;
         own->parent_index = peer->parent_index;

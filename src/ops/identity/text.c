@@ -58,6 +58,11 @@ void identity_format_file(const struct identity *identity, struct buf *out)
         buf_printf(&body, "saves=%" PRIx64 " ", identity->saves);
     if (identity->restored_sum != 0)
         buf_printf(&body, "restored-sum=%" PRIx64 " ", identity->restored_sum);
+    if (identity->idle.index != 0)
+        buf_printf(
+            &body,
+            "idle-ms=%" PRIx64 " idle-index=%" PRIx64 " idle-term=%" PRIx64 " ",
+            identity->idle.since_ms, identity->idle.index, identity->idle.term);
     identity_format(&stored, &body);
     buf_printf(&body, " ");
     checked_text_format(FILE_VERSION, bytes_of(body.data, body.len), out);
@@ -138,6 +143,9 @@ static int parse_identity_field(struct bytes field, struct identity *out)
                        : name_is(name, "unapplied")      ? &out->unapplied
                        : name_is(name, "restored-sum")   ? &out->restored_sum
                        : name_is(name, "restored-ms")    ? &out->restored_ms
+                       : name_is(name, "idle-ms")        ? &out->idle.since_ms
+                       : name_is(name, "idle-index")     ? &out->idle.index
+                       : name_is(name, "idle-term")      ? &out->idle.term
                        : name_is(name, "saves")          ? &out->saves
                                                          : NULL;
 

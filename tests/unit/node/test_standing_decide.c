@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#define FACT_COUNT 13
+#define FACT_COUNT 14
 #define COMBINATIONS (1u << FACT_COUNT)
 
 static struct standing_facts facts_from_bits(unsigned bits)
@@ -20,7 +20,7 @@ static struct standing_facts facts_from_bits(unsigned bits)
                                 &f.diverged,        &f.is_removed,
                                 &f.is_copy,         &f.refused_as_replaced,
                                 &f.has_no_history,  &f.founded_alone,
-                                &is_refused};
+                                &f.awaits_peers,    &is_refused};
 
     for (unsigned i = 0; i < FACT_COUNT; i++)
         *fields[i] = bits >> i & 1;
@@ -60,7 +60,7 @@ static void a_vote_also_needs_a_complete_wal(void **state)
     for (unsigned bits = 0; bits < COMBINATIONS; bits++) {
         struct standing_facts f = facts_from_bits(bits);
         bool votes = exchanges(f, RAFT_MSG_APP_RESP) && !f.wal_unchecked &&
-                     !f.loss_suspected;
+                     !f.loss_suspected && !f.awaits_peers;
 
         assert_int_equal(exchanges(f, RAFT_MSG_VOTE), votes);
         assert_int_equal(exchanges(f, RAFT_MSG_PRE_VOTE), votes);

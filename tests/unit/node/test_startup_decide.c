@@ -57,6 +57,7 @@ static const char *const fact_names[STARTUP_GROUPS * STARTUP_GROUP_SIZE] = {
     NAME(PEERS_REFUSING),
     NAME(PEERS_OTHER_HISTORY),
     NAME(PEERS_OFFERING),
+    NAME(PEERS_RESTORED),
     NAME(QUORUM_NO),
     NAME(QUORUM_YES),
     NAME(RESIZE_OFF),
@@ -79,6 +80,7 @@ static const char *const action_names[] = {
     NAME(ACTION_RECOVER),
     NAME(ACTION_REPAIR),
     NAME(ACTION_REJOIN),
+    NAME(ACTION_FOLLOW_RESTORE),
     NAME(ACTION_REFUSE_CLIENTS),
     NAME(ACTION_ALARM),
     NAME(ACTION_LEAVE),
@@ -125,6 +127,9 @@ static bool can_occur(const struct startup_facts *f)
     if (!IS(BACKUP_UNLISTED) &&
         !(IS(RESIZE_ON) && IS(WAL_NONE) && IS(PEERS_SILENT) &&
           IS(REJOIN_NONE) && IS(INSTRUCTION_NONE)))
+        return false;
+    if (IS(PEERS_RESTORED) &&
+        IS(AUTO_OFF, RESIZE_ON, INSTRUCTION_FORCE, INSTRUCTION_RECOVER))
         return false;
     if (IS(PHASE_RUNNING))
         return !IS(WAL_NONE, WAL_UNCHECKED, WAL_FOREIGN, REJOIN_PENDING,
@@ -310,6 +315,17 @@ static bool follows_the_resize(const struct startup_facts *f,
     return !DOES(ACTION_FOUND) || IS(PEERS_EXPECTING, BACKUP_NONE);
 }
 
+/* A member gives up its data for a restore only, and joins it only without that data. */
+static bool follows_the_restore(const struct startup_facts *f,
+                                enum startup_action a)
+{
+    if (!IS(PEERS_RESTORED) || IS(WAL_FOREIGN, ID_DIVERGED))
+        return !DOES(ACTION_FOLLOW_RESTORE);
+    if (!IS(WAL_NONE))
+        return DOES(ACTION_FOLLOW_RESTORE);
+    return IS(REJOIN_PENDING) ? DOES(ACTION_CANCEL_REJOIN) : DOES(ACTION_JOIN);
+}
+
 /* startup.c and monitor.c each carry out only these. */
 static bool fits_the_phase(const struct startup_facts *f, enum startup_action a)
 {
@@ -351,8 +367,19 @@ static const struct rule {
      {{WAL_DAMAGED, AUTO_OFF}, ACTION_WAIT, "the rule for waits"}},
     {follows_the_resize,
      {{WAL_NONE, PEERS_SILENT}, ACTION_FOUND, "the rule for a resize"}},
+    {follows_the_restore,
+     {{WAL_SOUND, PEERS_OTHER_HISTORY}, ACTION_FOLLOW_RESTORE, "rule 10"}},
+    {follows_the_restore,
+     {{WAL_NONE, PEERS_RESTORED}, ACTION_FOUND, "rule 10"}},
     {fits_the_phase, {{PHASE_RUNNING, WAL_UNUSED}, ACTION_FOUND, "the phase"}},
 };
+
+/* Rule 10 takes the place of the others. */
+static bool applies(const struct rule *rule, const struct startup_facts *f)
+{
+    return !IS(PEERS_RESTORED) || rule->holds == follows_the_restore ||
+           rule->holds == fits_the_phase;
+}
 
 /* ---- tests ---- */
 
@@ -381,7 +408,7 @@ static void every_combination_keeps_the_rules(void **state)
         row = startup_decide(&f);
         used[row - startup_table] = true;
         for (size_t i = 0; i < COUNT(rules); i++)
-            if (!rules[i].holds(&f, row->action))
+            if (applies(&rules[i], &f) && !rules[i].holds(&f, row->action))
                 fail_with_facts(rules[i].plant.reason, &f, row);
     } while (next_facts(&f));
     for (size_t i = 0; i < startup_table_rows; i++)
@@ -397,7 +424,7 @@ static void every_rule_catches_its_wrong_row(void **state)
         struct startup_facts f = {0};
 
         while (!startup_matches(plant, &f) || !can_occur(&f) ||
-               rules[i].holds(&f, plant->action))
+               !applies(&rules[i], &f) || rules[i].holds(&f, plant->action))
             if (!next_facts(&f))
                 fail_msg("%s accepts its wrong row", plant->reason);
     }

@@ -188,6 +188,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refused a peer or its messages."
           runbook: docs/monitoring.md#choradpeerrefused
+      - alert: ChoradSeparateClusters
+        expr: chorad_separate_peers > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} and one of its peers serve as separate clusters."
+          runbook: docs/monitoring.md#choradseparateclusters
 
   - name: chorad-backup
     rules:

@@ -251,6 +251,16 @@ tests:
       - {expr: *ChoradPeerRefused, eval_time: 26m, exp_samples: [{labels: '{job="chorad", instance="a"}', value: 1}]}
       - {expr: *ChoradPeerRefused, eval_time: 40m, exp_samples: []}
       - {expr: *ChoradPeerRefused, eval_time: 47m, exp_samples: [{labels: '{job="chorad", instance="a"}', value: 1}]}
+  - name: ChoradSeparateClusters
+    interval: 1m
+    input_series:
+      - {series: 'chorad_separate_peers{job="chorad", instance="a"}', values: 0 0 2 2 0 0}
+    promql_expr_test:
+      - expr: &ChoradSeparateClusters 'sum without (alertname, alertstate, severity) (ALERTS{alertname="ChoradSeparateClusters", alertstate="firing"})'
+        eval_time: 1m
+        exp_samples: []
+      - {expr: *ChoradSeparateClusters, eval_time: 3m, exp_samples: [{labels: '{job="chorad", instance="a"}', value: 1}]}
+      - {expr: *ChoradSeparateClusters, eval_time: 5m, exp_samples: []}
   # An event before the first scrape fires once, although the counter never rises.
   - name: first sample
     interval: 1m

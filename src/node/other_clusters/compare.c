@@ -1,0 +1,76 @@
+/* Decides how a member that has sent its description relates to this one. */
+#include "compare.h"
+
+uint64_t compare_age_ms(uint64_t then_ms, uint64_t now_ms)
+{
+    return now_ms > then_ms ? now_ms - then_ms : 0;
+}
+
+static bool is_other_cluster(const struct member_view *own,
+                             const struct member_view *caller)
+{
+    uint64_t member;
+
+    return own->cluster_id != caller->cluster_id ||
+           identity_compare(&own->identity, &caller->identity, &member) !=
+               IDENTITY_SAME ||
+           (own->identity.history != 0 && caller->identity.history != 0 &&
+            own->identity.history != caller->identity.history);
+}
+
+/* A member that has just joined learns the origin from its first peer. */
+static bool has_joined(const struct member_view *own,
+                       const struct member_view *caller,
+                       const struct compare_facts *facts)
+{
+    if (caller->identity.origin != 0)
+        return caller->identity.origin == own->identity.origin;
+    return caller->has_empty_log && caller->cluster_id == own->cluster_id &&
+           caller->member_id == facts->unstarted_id;
+}
+
+/* Only a leader chooses a history id. */
+static bool is_unused_restore(const struct member_view *view)
+{
+    return view->identity.restored_ms != 0 && view->identity.history == 0 &&
+           view->idle_ms > 0;
+}
+
+/* Both members must get the same order, which durations would not guarantee. */
+static bool is_later_restore(const struct identity *a, const struct identity *b)
+{
+    return a->restored_ms != b->restored_ms ? a->restored_ms > b->restored_ms
+                                            : a->origin > b->origin;
+}
+
+static bool precedes_restore(const struct member_view *own,
+                             const struct member_view *caller,
+                             const struct compare_facts *facts)
+{
+    if (is_unused_restore(caller))
+        return is_later_restore(&own->identity, &caller->identity);
+    /* After the clock was set back, the restore's age is unknown. */
+    if (facts->now_ms < own->identity.restored_ms)
+        return caller->has_empty_log;
+    return caller->idle_ms > facts->now_ms - own->identity.restored_ms;
+}
+
+enum comparison compare_members(const struct member_view *own,
+                                const struct member_view *caller,
+                                const struct compare_facts *facts)
+{
+    if (own->identity.restored_ms != 0 && facts->unstarted_id != 0 &&
+        !has_joined(own, caller, facts)) {
+        bool precedes = precedes_restore(own, caller, facts);
+
+        if (precedes && caller->follows_restores)
+            return COMPARE_RESTORED;
+        if (!precedes && is_unused_restore(own) && !is_unused_restore(caller))
+            return COMPARE_OUTDATED;
+    }
+    if (facts->names_caller && own->has_leader && caller->has_leader &&
+        is_other_cluster(own, caller))
+        return COMPARE_SEPARATE;
+    return own->follows_restores && own->idle_ms > 0 ? COMPARE_IDLE
+                                                     : COMPARE_UNREMARKABLE;
+}

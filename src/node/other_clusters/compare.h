@@ -1,0 +1,60 @@
+/* Compares the descriptions of two members, which may belong to different clusters. Pure.
+ *
+ * A restore that replaces a cluster lists all members, but gives data to one. Its identity has
+ * the restore's time until all of them have started. A caller is told to join only if its WAL
+ * has received no entry since that time, so it gives up no write that the restore was not meant
+ * to discard. Each side measures its own duration, so their clocks need not agree. */
+#ifndef CHORAD_NODE_OTHER_CLUSTERS_COMPARE_H
+#define CHORAD_NODE_OTHER_CLUSTERS_COMPARE_H
+
+#include "chorad/identity.h"
+
+/* A GET on the peer port, whose body is the result of member_view_format. */
+#define COMPARE_PATH "/chorad/compare"
+
+/* The values are the statuses of the response. */
+enum comparison {
+    /* The caller must join the restored cluster. The body is the member list. */
+    COMPARE_RESTORED = 200,
+    /* The responder would still follow a restore. */
+    COMPARE_IDLE = 202,
+    COMPARE_UNREMARKABLE = 204,
+    /* Each of the two has a leader of its own. */
+    COMPARE_SEPARATE = 409,
+    /* The caller has run since the responder's restore, which is therefore abandoned. */
+    COMPARE_OUTDATED = 410,
+};
+
+struct member_view {
+    struct identity identity;
+    uint64_t member_id; /* 0 until Raft is open */
+    uint64_t cluster_id;
+    uint64_t idle_ms; /* since it last had a leader; 0 while it has one */
+    bool has_leader;
+    bool has_empty_log;
+    bool follows_restores;
+};
+
+/* What the responder knows besides the two views. */
+struct compare_facts {
+    bool
+        names_caller; /* its settings or its membership have the caller's URL */
+    /* The voter at that URL if it has never been seen in this cluster, or 0. */
+    uint64_t unstarted_id;
+    uint64_t now_ms; /* on its wall clock */
+};
+
+enum comparison compare_members(const struct member_view *own,
+                                const struct member_view *caller,
+                                const struct compare_facts *facts);
+
+/* Returns the time since `then_ms`, which is 0 if the clock was set back before it. */
+uint64_t compare_age_ms(uint64_t then_ms, uint64_t now_ms);
+
+/* Returns a member's JSON (chorad/cluster.h) with the view's fields. The caller frees it. */
+char *member_view_format(const struct member_view *view,
+                         const char *const *peer_urls);
+/* Reads the view's fields. ERR_INVALID. */
+int member_view_parse(struct bytes text, struct member_view *view);
+
+#endif

@@ -1,0 +1,280 @@
+/* Sends this member's description to the named peers, in rounds, and acts on the responses. */
+#include "node/other_clusters.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/log_rate.h"
+#include "chorad/base/units.h"
+#include "chorad/base/url_compare.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define NAMED_PEERS_MAX 64
+#define RESPONSE_MAX ((size_t)64 << 10)
+#define CALL_TIMEOUT_MS 2000
+/* For this long after its startup, a member waits for a restored peer to start too. */
+#define WAIT_ELECTIONS 5
+/* The pause between two rounds doubles while the member has a leader and nothing is found. */
+#define PAUSE_MIN_NS NS_PER_S
+#define PAUSE_MAX_NS NS_PER_MIN
+#define LOG_EVERY_NS (10 * NS_PER_S)
+
+struct named_peer {
+    struct other_clusters *others;
+    char *url;
+    struct peers_call call;
+    unsigned status; /* 0: no response */
+};
+
+static void end_wait_for_peers(struct other_clusters *others)
+{
+    others->wait_ends_ns = 0;
+    standing_note_awaits_peers(others->members->standing, false);
+}
+
+/* ---- the responses ---- */
+
+static void report_separate_peers(struct other_clusters *others)
+{
+    struct buf urls = {0};
+    size_t count = 0;
+
+    for (size_t i = 0; i < others->n_peers; i++)
+        if (others->peers[i].status == COMPARE_SEPARATE)
+            buf_printf(&urls, "%s%s", count++ > 0 ? "," : "",
+                       others->peers[i].url);
+    buf_append(&urls, "", 1);
+    metric_set(others->separate_peers, (double)count);
+    if (count > 0 && log_rate_is_due(&others->separate_log_ns, clock_mono_ns(),
+                                     LOG_EVERY_NS))
+        log_error(
+            "separate clusters are running",
+            LOG_STR("peer-urls", (const char *)urls.data),
+            LOG_STR("reason",
+                    "these peers belong to another cluster, although "
+                    "their settings or member lists name this member; "
+                    "each cluster accepts writes that the other lacks"),
+            LOG_STR("remedy",
+                    "stop the clients, save a snapshot of each cluster, "
+                    "and restore all members from the one that you want "
+                    "to keep. If the clusters are meant to be separate, "
+                    "remove each other's members from --initial-cluster"));
+    buf_close(&urls);
+}
+
+/* Also frees a round that the shutdown has cut short. */
+static void free_round(struct other_clusters *others)
+{
+    for (size_t i = 0; i < others->n_peers; i++)
+        free(others->peers[i].url);
+    free(others->peers);
+    free(others->request);
+    others->peers = NULL;
+    others->request = NULL;
+    others->n_peers = 0;
+}
+
+static uint64_t choose_pause_ns(const struct other_clusters *others)
+{
+    if (others->wait_ends_ns != 0)
+        return 0;
+    if (others->members->engine->leader == RAFT_NONE ||
+        metric_value(others->separate_peers) > 0)
+        return PAUSE_MIN_NS;
+    return MIN(MAX(2 * others->pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
+}
+
+static void end_poll_round(struct other_clusters *others)
+{
+    bool have_all_responded = true;
+
+    for (size_t i = 0; i < others->n_peers; i++)
+        have_all_responded &= others->peers[i].status != 0;
+    if (have_all_responded && others->restored.n == 0)
+        end_wait_for_peers(others);
+    report_separate_peers(others);
+    others->pause_ns = choose_pause_ns(others);
+    others->due_ns = clock_mono_ns() + others->pause_ns;
+    free_round(others);
+}
+
+static void note_restored_peer(struct other_clusters *others, struct bytes body)
+{
+    if (others->restored.n > 0 ||
+        other_clusters_own_view(others).idle_ms == 0 ||
+        cluster_list_read(body, &others->restored) < 0)
+        return;
+    /* The member must not help to elect a leader before it restarts. */
+    standing_note_awaits_peers(others->members->standing,
+                               others->restored.n > 0);
+}
+
+static void on_compared(struct peers_call *call, int err, unsigned status,
+                        struct bytes body)
+{
+    struct named_peer *peer = container_of(call, struct named_peer, call);
+    struct other_clusters *others = peer->others;
+
+    others->n_calls--;
+    if (engine_ends(others->members->engine))
+        return;
+    peer->status = err == 0 ? status : 0;
+    if (peer->status == COMPARE_RESTORED &&
+        others->members->config->follows_restores)
+        note_restored_peer(others, body);
+    else if (peer->status != 0 && peer->status != COMPARE_IDLE &&
+             others->restored.n == 0)
+        end_wait_for_peers(others);
+    if (others->n_calls == 0)
+        end_poll_round(others);
+}
+
+/* ---- the requests ---- */
+
+/* The settings may still have the scheme from before a change to TLS. */
+static bool is_same_port(const char *a, const char *b)
+{
+    struct url x = {0};
+    struct url y = {0};
+    bool is_same = url_parse_loosely(&x, a) == 0 &&
+                   url_parse_loosely(&y, b) == 0 && x.port == y.port &&
+                   url_same_host(x.host, y.host);
+
+    url_close(&x);
+    url_close(&y);
+    return is_same;
+}
+
+static bool has_port(const char *const *urls, const char *url)
+{
+    while (*urls != NULL && !is_same_port(*urls, url))
+        urls++;
+    return *urls != NULL;
+}
+
+static bool is_listed_port(const struct members *members, const char *url)
+{
+    size_t n;
+    const struct cluster_member *listed =
+        cluster_members(members->domain->cluster, &n);
+
+    for (size_t i = 0; i < n; i++)
+        if (has_port((const char *const *)listed[i].peer_urls, url))
+            return true;
+    return false;
+}
+
+static void add_named_peer(struct other_clusters *others, const char *url)
+{
+    if (others->n_peers < NAMED_PEERS_MAX &&
+        !has_port(others->members->config->peer_urls, url))
+        others->peers[others->n_peers++] =
+            (struct named_peer){.others = others, .url = mem_strdup(url)};
+}
+
+/* A connected member belongs to this cluster. It is asked only whether the wait can end. */
+static void choose_named_peers(struct other_clusters *others)
+{
+    const struct members *members = others->members;
+    size_t n;
+    const struct cluster_member *listed =
+        cluster_members(members->domain->cluster, &n);
+
+    others->peers = mem_zalloc(NAMED_PEERS_MAX * sizeof(others->peers[0]));
+    for (size_t i = 0; i < n; i++)
+        if (listed[i].id != members->domain->member_id &&
+            listed[i].peer_urls[0] != NULL &&
+            (others->wait_ends_ns != 0 ||
+             peers_active_since(members->remote.peers, listed[i].id) == 0))
+            add_named_peer(others, listed[i].peer_urls[0]);
+    for (const char *const *url = members->config->initial_peer_urls;
+         url != NULL && *url != NULL; url++)
+        if (!is_listed_port(members, *url))
+            add_named_peer(others, *url);
+}
+
+static void start_poll_round(struct other_clusters *others,
+                             const struct member_view *own)
+{
+    const struct members *members = others->members;
+
+    choose_named_peers(others);
+    others->request = member_view_format(own, members->config->peer_urls);
+    others->n_calls = others->n_peers;
+    for (size_t i = 0; i < others->n_peers; i++) {
+        struct named_peer *peer = &others->peers[i];
+
+        peer->call =
+            (struct peers_call){.url = peer->url,
+                                .method = "GET",
+                                .path = COMPARE_PATH,
+                                .content_type = "application/json",
+                                .body = bytes_of_string(others->request),
+                                .response_max = RESPONSE_MAX,
+                                .timeout_ms = CALL_TIMEOUT_MS,
+                                .done = on_compared};
+        peers_call(members->remote.peers, &peer->call);
+    }
+    if (others->n_calls == 0)
+        end_poll_round(others);
+}
+
+/* ---- this member's own restore ---- */
+
+static void check_own_restore(struct other_clusters *others, uint64_t now_ns)
+{
+    const struct members *members = others->members;
+    size_t n;
+    const struct cluster_member *listed =
+        cluster_members(members->domain->cluster, &n);
+    size_t started = 0;
+
+    if (n == 0 || standing_identity(members->standing)->restored_ms == 0)
+        return;
+    for (size_t i = 0; i < n; i++)
+        started += listed[i].client_urls[0] != NULL;
+    if (started == n)
+        standing_end_restore(members->standing);
+    else if (log_rate_is_due(&others->restore_log_ns, now_ns, NS_PER_MIN))
+        log_info("waiting for the other members to join the restored cluster",
+                 LOG_U64("started-members", started), LOG_U64("members", n));
+}
+
+void other_clusters_open(struct other_clusters *others)
+{
+    const struct node_config *config = others->members->config;
+
+    others->separate_peers = metric_gauge(
+        "chorad_separate_peers",
+        "The number of peers that this member names and that serve as another "
+        "cluster.",
+        NULL, 0);
+    if (!config->follows_restores)
+        return;
+    others->wait_ends_ns =
+        clock_mono_ns() + (WAIT_ELECTIONS * config->election_ms * NS_PER_MS);
+    standing_note_awaits_peers(others->members->standing, true);
+}
+
+void other_clusters_check(struct other_clusters *others, uint64_t now_ns)
+{
+    struct member_view own = other_clusters_own_view(others);
+
+    if (engine_ends(others->members->engine))
+        return;
+    if (others->had_leader)
+        cluster_list_close(&others->restored);
+    if (others->restored.n == 0 &&
+        (others->had_leader || now_ns >= others->wait_ends_ns))
+        end_wait_for_peers(others);
+    check_own_restore(others, now_ns);
+    if (others->n_calls == 0 && now_ns >= others->due_ns)
+        start_poll_round(others, &own);
+}
+
+void other_clusters_close(struct other_clusters *others)
+{
+    free_round(others);
+    cluster_list_close(&others->restored);
+}

@@ -1,0 +1,125 @@
+/* Responds to a member that has sent its description. */
+#include "node/other_clusters.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/units.h"
+#include "chorad/base/url_compare.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define REQUEST_MAX ((size_t)64 << 10)
+
+struct member_view other_clusters_own_view(struct other_clusters *others)
+{
+    const struct members *members = others->members;
+    bool has_leader = members->engine->leader != RAFT_NONE;
+    uint64_t idle_ms =
+        compare_age_ms(others->idle_since_ms, clock_wall_ns() / NS_PER_MS);
+
+    others->had_leader |= has_leader;
+    return (struct member_view){
+        .identity = *standing_identity(members->standing),
+        .member_id = members->domain->member_id,
+        .cluster_id = members->domain->cluster_id,
+        .idle_ms = others->had_leader ? 0 : MAX(idle_ms, 1),
+        .has_leader = has_leader,
+        .has_empty_log = raft_last_index(members->engine->raft) == 0,
+        .follows_restores = members->config->follows_restores,
+    };
+}
+
+static bool settings_name(const struct node_config *config, char *const *urls)
+{
+    for (const char *const *named = config->initial_peer_urls;
+         named != NULL && *named != NULL; named++)
+        for (char *const *url = urls; *url != NULL; url++)
+            if (url_same(*named, *url))
+                return true;
+    return false;
+}
+
+static struct compare_facts gather_caller_facts(const struct members *members,
+                                                char *const *urls)
+{
+    const struct cluster_member *listed =
+        cluster_find_at(members->domain->cluster, urls);
+    /* A member that has joined and then lost its data needs an ordinary rejoin. */
+    bool is_unstarted = listed != NULL && listed->client_urls[0] == NULL &&
+                        !listed->is_learner &&
+                        identity_directory(standing_identity(members->standing),
+                                           listed->id) == 0;
+
+    return (struct compare_facts){
+        .names_caller = listed != NULL || settings_name(members->config, urls),
+        .unstarted_id = is_unstarted ? listed->id : 0,
+        .now_ms = clock_wall_ns() / NS_PER_MS,
+    };
+}
+
+/* If the restore stayed in force, a member that loses its data later would join it. The two
+ * would then serve the restored data in place of the newer writes. */
+static void abandon_restore(const struct members *members, const char *url)
+{
+    log_error("this restore was abandoned, because another member has had a "
+              "leader since",
+              LOG_STR("peer-url", url),
+              LOG_STR("remedy",
+                      "to discard the writes of the other members, stop all "
+                      "members, restore again, and start this member before "
+                      "the others. To keep them, stop this member, move its "
+                      "data away and start it, so that it rejoins"));
+    standing_end_restore(members->standing);
+}
+
+static void respond_with_members(const struct members *members,
+                                 struct peers_request *request)
+{
+    size_t n;
+    const struct cluster_member *listed =
+        cluster_members(members->domain->cluster, &n);
+    char *list = cluster_list_json(listed, n);
+
+    peers_respond(request, COMPARE_RESTORED, "application/json",
+                  bytes_of_string(list));
+    free(list);
+}
+
+static void respond_to_view(struct other_clusters *others,
+                            struct peers_request *request,
+                            const struct member_view *caller, char *const *urls)
+{
+    struct member_view own = other_clusters_own_view(others);
+    struct compare_facts facts = gather_caller_facts(others->members, urls);
+    enum comparison result = compare_members(&own, caller, &facts);
+
+    /* This member's own request would get a notable response too. */
+    if (result == COMPARE_SEPARATE
+            ? metric_value(others->separate_peers) == 0
+            : caller->identity.restored_ms != 0 && own.has_leader)
+        others->due_ns = MIN(others->due_ns, clock_mono_ns() + NS_PER_S);
+    if (result == COMPARE_OUTDATED)
+        abandon_restore(others->members, urls[0]);
+    if (result == COMPARE_RESTORED)
+        respond_with_members(others->members, request);
+    else
+        peers_respond(request, result, "text/plain", (struct bytes){0});
+}
+
+void other_clusters_serve(struct other_clusters *others,
+                          struct peers_request *request, struct bytes body)
+{
+    struct cluster_member caller = {0};
+    struct member_view view;
+
+    if (body.len <= REQUEST_MAX && member_view_parse(body, &view) == 0 &&
+        cluster_member_read(body, &caller) == 0 && caller.peer_urls != NULL &&
+        caller.peer_urls[0] != NULL)
+        respond_to_view(others, request, &view, caller.peer_urls);
+    else
+        peers_respond(
+            request, 400, "text/plain",
+            bytes_of_string("the request does not describe a member"));
+    cluster_member_close(&caller);
+}

@@ -1,0 +1,24 @@
+/* Keeps the facts by which members follow a restore (node/other_clusters.h). */
+#include "internal.h"
+
+#include <string.h>
+
+void standing_note_awaits_peers(struct standing *standing, bool awaits)
+{
+    standing->awaits_peers = awaits;
+}
+
+int standing_note_idle(struct standing *standing, struct identity_idle idle,
+                       struct errmsg *msg)
+{
+    if (memcmp(&standing->identity.idle, &idle, sizeof(idle)) == 0)
+        return 0;
+    standing->identity.idle = idle;
+    return standing_save_identity(standing, msg);
+}
+
+void standing_end_restore(struct standing *standing)
+{
+    standing->identity.restored_ms = 0;
+    standing->identity_changed = true;
+}

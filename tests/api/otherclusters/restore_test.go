@@ -1,0 +1,141 @@
+package otherclusters
+
+import (
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"chorad.tests/api/harness"
+)
+
+func TestEmptyMembersFollowARestore(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	empty(t, s.Members...)
+	s.restore(s.Members[0])
+	// The others begin to found a cluster before they can see the restored member.
+	s.launch(s.Members[1:]...)
+	s.Members[1].AwaitLog(t, "waiting for every initial member")
+	s.launch(s.Members[0])
+	s.requireKeys("kept", s.Members...)
+	for _, m := range s.Members {
+		harness.Await(t, "the end of the restore on "+m.Name, func() bool {
+			text, err := os.ReadFile(filepath.Join(m.DataDir, "member", "wal", "identity"))
+			return err == nil && !strings.Contains(string(text), "restored-ms")
+		})
+	}
+}
+
+func TestOldMembersFollowARestoreAndKeepTheirData(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	for round, restored := range s.Members[:2] {
+		s.restore(restored)
+		s.launch(s.Members...)
+		s.requireKeys("kept", s.Members...)
+		for _, m := range s.Members {
+			if found := oldStores(t, m); len(found) != round+1 {
+				t.Fatalf("after %d restores, %s has kept the stores %q", round+1, m.Name, found)
+			}
+		}
+		put(t, s.Members[0], "later")
+		s.stop()
+	}
+}
+
+// These members have no identity file yet, and the restore keeps their IDs.
+func TestMembersWithEtcdsDataFollowARestore(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, harness.Tool(t, "etcd"))
+	s.restore(s.Members[0])
+	s.launch(s.Members...)
+	s.requireKeys("kept", s.Members...)
+}
+
+func TestADamagedAndALateMemberFollowARestore(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	restored, damaged, late := s.Members[0], s.Members[1], s.Members[2]
+	harness.Must(t, os.RemoveAll(filepath.Join(damaged.DataDir, "member", "wal")))
+	s.restore(restored)
+	// A startup without a quorum adds no entry, so it does not count as a write.
+	s.launch(late)
+	late.AwaitLog(t, "restarting local member")
+	s.stop()
+	s.launch(restored, damaged)
+	s.requireKeys("kept", restored, damaged)
+	restored.Kill()
+	s.launch(late)
+	s.requireKeys("kept", damaged, late)
+}
+
+func TestTheLaterOfTwoRestoresWins(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	s.restore(s.Members[0])
+	s.restore(s.Members[1])
+	s.launch(s.Members...)
+	s.requireKeys("kept", s.Members...)
+	if log := s.Members[1].Log(); strings.Contains(log, "moved the data from before the restore") {
+		t.Fatalf("the later restore has given way:\n%s", log)
+	}
+}
+
+func TestWritesAfterARestoreAreNotGivenUp(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	restored, others := s.Members[0], s.Members[1:]
+	s.restore(restored)
+	s.launch(others...)
+	put(t, others[0], "newest")
+	s.stop()
+	s.launch(s.Members...)
+	restored.AwaitLog(t, "this restore was abandoned")
+	s.requireKeys("kept later newest", others...)
+
+	// An emptied member must not form a quorum with the abandoned restore.
+	s.stop()
+	empty(t, others[0])
+	s.launch(restored, others[0])
+	others[0].AwaitLog(t, "waiting for every initial member")
+	if restored.Etcdctl("--command-timeout=5s", "put", "stale", "v").Code == 0 {
+		t.Fatalf("the abandoned restore accepts writes\n%s", others[0].LogTail(30))
+	}
+}
+
+func TestAMemberWithoutAutoRejoinKeepsItsData(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	plain := s.Members[2]
+	plain.SetArgs()
+	s.restore(s.Members[0])
+	s.launch(s.Members[:2]...)
+	s.requireKeys("kept", s.Members[:2]...)
+	s.launch(plain)
+	plain.AwaitLog(t, "refused a peer that belongs to a different history")
+	if found := oldStores(t, plain); len(found) > 0 {
+		t.Fatalf("the member has moved its data to %q", found)
+	}
+}
+
+func TestFollowingARestoreSurvivesCrashes(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(harness.Seed(t), 0))
+	s := startComposeSite(t)
+	empty(t, s.Members[2])
+	s.restore(s.Members[0])
+	s.launch(s.Members...)
+	for range 25 {
+		m := s.Members[1+random.IntN(2)]
+		time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond)
+		m.Kill()
+		s.launch(m)
+	}
+	s.requireKeys("kept", s.Members...)
+	if found := oldStores(t, s.Members[1]); len(found) != 1 {
+		t.Fatalf("the member has kept the stores %q, want one", found)
+	}
+}
