@@ -45,7 +45,16 @@ static void tie_parts(struct node *node)
     node->scrub = (struct scrub){.engine = engine,
                                  .domain = domain,
                                  .interval_ns = config->scrub_interval_ns};
-    node->startup = (struct startup){.config = config,
+}
+
+/* The same for the two highest parts, which use most of the others. */
+static void tie_top_parts(struct node *node)
+{
+    struct engine *engine = &node->engine;
+    struct domain *domain = &node->domain;
+    struct members *members = &node->members;
+
+    node->startup = (struct startup){.config = &node->config,
                                      .engine = engine,
                                      .domain = domain,
                                      .standing = node->standing,
@@ -147,6 +156,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
 
     node->config = *config;
     tie_parts(node);
+    tie_top_parts(node);
     set_engine_config(node);
     damage_init(&node->damage);
     token_pulls_init(&node->token_pulls, &node->members.remote);

@@ -65,6 +65,13 @@ static struct node_backup_config settings_for_backup(
     };
 }
 
+/* On managed hosts and in the chart, a restore reaches every member itself. */
+static bool follows_restores(const struct config *c)
+{
+    return c->auto_rejoin && c->start_empty_after == NULL &&
+           c->cluster_dir[0] == '\0';
+}
+
 struct node_config settings_for_node(const struct config *c)
 {
     return (struct node_config){
@@ -87,9 +94,7 @@ struct node_config settings_for_node(const struct config *c)
         .unsafe_no_fsync = c->unsafe_no_fsync,
         .bootstrap_require_all = c->bootstrap_require_all,
         .auto_rejoin = c->auto_rejoin,
-        /* Managed hosts and the chart restore all members themselves. */
-        .follows_restores = c->auto_rejoin && c->start_empty_after == NULL &&
-                            c->cluster_dir[0] == '\0',
+        .follows_restores = follows_restores(c),
         .resizable = c->start_empty_after != NULL,
         .start_empty_after = c->start_empty_after,
         .force_new_cluster = c->force_new_cluster,
