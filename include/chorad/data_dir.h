@@ -27,6 +27,7 @@
  *     recovery.done        the last plan that was carried out
  *   member.tmp/            built by a restore or an export, then renamed to member
  *     wal-dir              names the --wal-dir that the restore is writing
+ *     member/              the new data, if the restore first moves old data aside
  *   rejoin.pending         a rejoin that no peer knows of yet
  *   lost/member/           the data that the latest rejoin moved aside
  *   before-restore-TIME/   the data that a restore has replaced

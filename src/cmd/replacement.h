@@ -8,8 +8,7 @@
 #include "cmd/backup.h"
 #include "cmd/restore.h"
 
-/* The directories in which the new data is built, in the data and WAL directories. */
-#define RESTORE_NEW_DATA "restoring"
+/* The new WAL is built here, in a separate WAL directory. */
 #define RESTORE_NEW_WAL "restoring-wal"
 
 /* ---- the new data ---- */

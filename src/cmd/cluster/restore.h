@@ -23,6 +23,7 @@
 #include "cmd/replacement.h"
 
 #define RESTORE_REVISION "restored-revision"
+#define RESTORE_NEW_DATA "restoring"
 
 struct host_restore {
     const struct site *site;

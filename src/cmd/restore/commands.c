@@ -37,6 +37,12 @@ const struct member_settings *restore_find_member(const struct options *options)
                                                                    : NULL;
 }
 
+static bool replaces_cluster(const struct restore_job *job)
+{
+    return job->member != NULL && job->member->config.auto_rejoin &&
+           !is_given(job->options.initial_cluster);
+}
+
 static int check_member_settings(const struct restore_job *job,
                                  struct errmsg *msg)
 {
@@ -64,6 +70,21 @@ static void take_setting(const char **value, const char *setting,
         buf_printf(taken, "%s%s %s", taken->len > 0 ? ", " : "", what, setting);
 }
 
+/* --backup-url selects the source. The restored cluster still backs up to its own location. */
+static void take_member_backup(struct restore_job *job, struct buf *taken)
+{
+    struct backup_options *backup = &job->options.backup;
+    bool has_source = job->target == NULL || location_is_given(backup);
+
+    if (backup->url != NULL &&
+        strcmp(backup->url, job->member->config.backup.url) != 0)
+        backup->url = NULL;
+    if (member_settings_fill_backup(job->member, backup))
+        buf_printf(taken, "%sthe backup location", taken->len > 0 ? ", " : "");
+    if (!has_source)
+        job->request.from = backup->url;
+}
+
 static int take_member_flags(struct restore_job *job, const char *peer_urls,
                              struct errmsg *msg)
 {
@@ -82,26 +103,14 @@ static int take_member_flags(struct restore_job *job, const char *peer_urls,
                  "the members", &taken);
     take_setting(&request->initial_cluster_token, config->initial_cluster_token,
                  NULL, &taken);
+    if (job->target != NULL || replaces_cluster(job))
+        take_member_backup(job, &taken);
     buf_printf(&taken, "%s", taken.len > 0 ? "" : "its name");
     member_settings_announce(job->member, "%.*s", (int)taken.len,
                              (const char *)taken.data);
     buf_close(&taken);
     return replaced_find_wal_dir(request->data_dir, request->wal_dir,
                                  &request->wal_dir, msg);
-}
-
-/* --backup-url selects the source. The restored cluster still backs up to its own location. */
-static void take_member_backup(struct restore_job *job)
-{
-    struct backup_options *backup = &job->options.backup;
-    bool has_source = job->target == NULL || location_is_given(backup);
-
-    if (backup->url != NULL &&
-        strcmp(backup->url, job->member->config.backup.url) != 0)
-        backup->url = NULL;
-    member_settings_take_backup(job->member, backup);
-    if (!has_source)
-        job->request.from = backup->url;
 }
 
 /* ---- one restore for each member ---- */
@@ -146,12 +155,6 @@ static int restore_one_of_several(struct restore_job *job, struct errmsg *msg)
 
 /* ---- the commands ---- */
 
-static bool replaces_cluster(const struct restore_job *job)
-{
-    return job->member != NULL && job->member->config.auto_rejoin &&
-           !is_given(job->options.initial_cluster);
-}
-
 static int restore_as_member(struct restore_job *job, struct errmsg *msg)
 {
     const struct restore_request *request = &job->request;
@@ -179,8 +182,6 @@ static int restore_with_settings(struct restore_job *job, struct errmsg *msg)
     peer_urls =
         config_flag_text(&job->member->config, "initial-advertise-peer-urls");
     err = take_member_flags(job, peer_urls, msg);
-    if (err == 0 && (job->target != NULL || replaces_cluster(job)))
-        take_member_backup(job);
     if (err == 0 && request->from == NULL)
         err = err_set(msg, ERR_INVALID,
                       "the settings from %s have no backup location; set "

@@ -3,8 +3,9 @@
  * The new data lists all members of the settings, and its identity has `restored_ms`. When the
  * other members see that, they move their own data aside, and receive a snapshot.
  *
- * The data is built in RESTORE_NEW_DATA, and the old data moves only once that is complete. The
- * data and WAL directories may be mount points, so only their entries move. */
+ * A whole data directory is built in DATA_NEW, and the old data moves only once that is complete.
+ * While DATA_NEW exists, a member without data does not start, so it founds no empty cluster after
+ * an interruption. The data and WAL directories may be mount points, so only their entries move. */
 #include "internal.h"
 
 #include "chorad/app.h"
@@ -28,8 +29,8 @@ struct whole_restore {
     struct data_old_move move; /* has the member's directories */
     struct data_layout layout;
     struct data_path new_data;
-    struct data_path new_wal; /* only with a separate WAL directory */
-    struct data_old_name old_name;
+    struct data_path new_wal;      /* only with a separate WAL directory */
+    struct data_old_name old_name; /* empty until the old data begins to move */
     int store_lock;
     struct errmsg *msg;
 };
@@ -163,7 +164,8 @@ static int build_and_install(struct whole_restore *w)
     request.hook = &hook;
     if (err == 0)
         err = replacement_build(&w->next, request, w->job->target, w->msg);
-    (void)remove_new_data(w, NULL);
+    if (err == 0 || w->old_name.text[0] == '\0')
+        (void)remove_new_data(w, NULL);
     return err;
 }
 
@@ -247,7 +249,7 @@ int restore_whole_cluster(const struct restore_job *job, struct errmsg *msg)
                  .quota_bytes = job->member->config.quota_backend_bytes},
         .move = {request->data_dir, request->wal_dir, DATA_MOVER_RESTORE,
                  replaced_is_wal_of_store},
-        .new_data = data_path(request->data_dir, RESTORE_NEW_DATA),
+        .new_data = data_path(request->data_dir, DATA_NEW),
         .store_lock = -1,
         .msg = msg,
     };

@@ -16,7 +16,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define TOP_ENTRIES "@(" DATA_REJOIN_PENDING "|" DATA_NEW ")"
 #define MARK_MAX_BYTES 64
 
 static const char *const mover_names[] = {
@@ -80,10 +79,14 @@ static int finish_move(const struct data_old_move *move,
                        struct errmsg *msg)
 {
     struct data_path old = data_path(move->data_dir, name);
+    /* A restore has its new data in DATA_NEW. For the others, that is a leftover. */
+    const char *entries = move->mover == DATA_MOVER_RESTORE
+                              ? DATA_REJOIN_PENDING
+                              : "@(" DATA_REJOIN_PENDING "|" DATA_NEW ")";
     int err = data_member_move_aside(layout, name, msg);
 
     if (err == 0)
-        err = data_move_entries(move->data_dir, old.text, TOP_ENTRIES, msg);
+        err = data_move_entries(move->data_dir, old.text, entries, msg);
     if (err == 0 && moves_wal_dir(move))
         err = data_move_entries(move->wal_dir,
                                 data_path(move->wal_dir, name).text,
