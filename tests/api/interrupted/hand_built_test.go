@@ -79,6 +79,30 @@ func TestBackupRestore(t *testing.T) {
 	})
 }
 
+// The member has --auto-rejoin, so the restore replaces its data.
+func TestRestoreForMember(t *testing.T) {
+	inBothLayouts(t, func(t *testing.T, hasWALDir bool) {
+		s, file := harness.New(t, harness.Options{Args: []string{"--auto-rejoin"}}), filepath.Join(harness.TempDir(t), "snapshot.db")
+		s.AddArgs(walFlags(s, hasWALDir)...)
+		harness.Must(t, s.Run())
+		m := &member{Server: s, url: s.ClientURL}
+		want := m.write(t, "saved")
+		s.Etcdctl("snapshot", "save", file).Expect(t, 0, "")
+		later := m.write(t, "later")
+		s.Shutdown(t)
+		settings := []string{"ETCD_NAME=" + s.Name, "ETCD_DATA_DIR=" + s.DataDir, "ETCD_AUTO_REJOIN=true",
+			"ETCD_INITIAL_CLUSTER=" + s.Cluster, "ETCD_INITIAL_ADVERTISE_PEER_URLS=" + s.PeerURL}
+		args := append([]string{"snapshot", "restore", file}, walFlags(s, hasWALDir)...)
+		(&drill{
+			dirs:   []string{filepath.Dir(s.DataDir)},
+			run:    func(env []string) harness.Result { return chorad(t, slices.Concat(env, settings), args...) },
+			member: m,
+			want:   want,
+			before: func() []string { return []string{later} },
+		}).sweep(t)
+	})
+}
+
 // survivorDrill has the only survivor of three members. Its last writes are only in its WAL.
 func survivorDrill(t *testing.T, hasWALDir bool) (d *drill, flags []string) {
 	cluster := harness.NewCluster(t, harness.Options{Args: []string{"--backend-batch-interval=1h"}}, "", "", "")
