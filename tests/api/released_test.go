@@ -7,9 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -41,24 +39,7 @@ var releases = []release{
 	{commit: "811505be", checkpoint: true, folder: true, markers: true, applications: true},
 }
 
-var releaseBuild sync.Mutex
-
-// releasedBinary builds a released commit into the tools folder, unless it is there.
-func releasedBinary(t *testing.T, commit string) string {
-	t.Helper()
-	releaseBuild.Lock()
-	defer releaseBuild.Unlock()
-	tools := filepath.Dir(harness.Tool(t, "etcd"))
-	built := harness.Command(t, 15*time.Minute, "", nil,
-		filepath.Join(harness.Root(), "tests", "tools", "build-release"), commit, tools)
-	if built.Code == 3 {
-		t.Skip(strings.TrimSpace(built.Stdout))
-	}
-	if built.Code != 0 {
-		t.Fatalf("exit code %d: %s%s", built.Code, built.Stdout, built.Stderr)
-	}
-	return harness.Tool(t, "chorad-"+commit)
-}
+var releasedBinary = harness.Released
 
 // TestReleasedData opens data directories and snapshot files that released versions
 // wrote, and compares their whole content with what etcd holds after the same requests.
