@@ -24,7 +24,8 @@ void members_check_quorum(struct members *members, uint64_t now_ns)
         !log_rate_is_due(&members->quorum_log_ns, now_ns, QUORUM_LOG_EVERY_NS))
         return;
     mismatch = members_listener_mismatch(members);
-    if (mismatch != NULL) {
+    /* Members with TLS settings reach a URL that is about to become https. */
+    if (mismatch != NULL && !members_tls_url_is_pending(members)) {
         log_error("this member has no leader, and its peer listener does not "
                   "match its registered peer URL",
                   LOG_STR("remedy", mismatch));

@@ -85,6 +85,12 @@ func (l *lab) launchWithTLS(members ...*harness.Server) {
 	l.launch(members...)
 }
 
+// Kill ends the members during a write, and then the writer.
+func (l *lab) Kill() {
+	l.Cluster.Kill()
+	l.stop()
+}
+
 func (l *lab) restartPlain() {
 	l.Kill()
 	for _, s := range l.Members {
@@ -145,10 +151,12 @@ func awaitHTTPS(t *testing.T, at *harness.Server, members ...*harness.Server) {
 
 func (l *lab) awaitSwitch() {
 	l.t.Helper()
-	harness.Await(l.t, "three voters with https peer URLs", func() bool {
-		list := memberList(l.Members[0])
-		return strings.Count(list, "https://") == 3 && strings.Count(list, ", false\n") == 3
-	})
+	for _, s := range l.Members {
+		harness.Await(l.t, "three voters with https peer URLs at "+s.Name, func() bool {
+			list := memberList(s)
+			return strings.Count(list, "https://") == 3 && strings.Count(list, ", false\n") == 3
+		})
+	}
 }
 
 func (l *lab) register(s *harness.Server, url string) {

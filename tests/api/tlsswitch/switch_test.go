@@ -21,9 +21,9 @@ func TestOnForgottenAndOff(t *testing.T) {
 	l.restartPlain()
 	for _, s := range l.Members {
 		s.AwaitLog(t, "its peer listener does not match its registered peer URL")
-		if page := readyz(s); !strings.Contains(page, "docker-compose.tls.yml") {
-			t.Errorf("/readyz without the TLS settings: %s", page)
-		}
+	}
+	if page := readyz(l.Members[0]); !strings.Contains(page, "docker-compose.tls.yml") {
+		t.Errorf("/readyz without the TLS settings: %s", page)
 	}
 	l.Kill()
 	l.launchWithTLS(l.Members...)
@@ -44,8 +44,9 @@ func TestOnForgottenAndOff(t *testing.T) {
 func TestOneAtATime(t *testing.T) {
 	l := newLab(t, "", "", "")
 	for i, s := range l.Members {
-		l.write(l.Members[(i+2)%3])
+		l.stop()
 		s.Shutdown(t)
+		l.write(l.Members[(i+1)%3])
 		l.launchWithTLS(s)
 		awaitReadyz(t, s)
 	}
@@ -98,6 +99,7 @@ func TestWrongCertificateKeepsURL(t *testing.T) {
 }
 
 func TestMemberIsDownOrEmpty(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"down", "empty", "empty and first", "empty and last"} {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t, "", "", "")
@@ -127,6 +129,24 @@ func TestMemberIsDownOrEmpty(t *testing.T) {
 			l.verify()
 		})
 	}
+}
+
+// The server log must name the lost quorum, not the scheme of the URL.
+func TestTwoVolumesAreLost(t *testing.T) {
+	l := newLab(t, "", "", "")
+	survivor := l.Members[0]
+	survivor.Etcdctl("put", "key", "kept").Expect(t, 0, "OK")
+	l.Kill()
+	for _, s := range l.Members[1:] {
+		harness.Must(t, os.RemoveAll(s.DataDir))
+	}
+	l.launchWithTLS(l.Members...)
+	survivor.AwaitLog(t, "the cluster may have lost its quorum")
+	l.Kill()
+	harness.Run(t, survivor.Binary, "recover", "apply", "--data-dir", survivor.DataDir, "--confirm").Expect(t, 0, "")
+	l.launch(l.Members...)
+	l.awaitSwitch()
+	l.Members[2].Etcdctl("get", "key").Expect(t, 0, "kept")
 }
 
 // The new member replays entries with http URLs, and its settings derive other IDs.

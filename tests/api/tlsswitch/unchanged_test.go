@@ -39,20 +39,27 @@ func TestEtcdProcedure(t *testing.T) {
 	l.verify()
 }
 
-// etcd neither dials https by itself nor registers its URL.
-func TestBesideEtcd(t *testing.T) {
-	l := newLab(t, "", "", harness.Tool(t, "etcd"))
-	other := l.Members[2]
-	l.write(l.Members[0])
-	l.Kill()
-	l.launchWithTLS(l.Members...)
-	l.write(l.Members[0])
-	awaitHTTPS(t, other, l.Members[:2]...)
-	l.verify()
-	l.expectHTTPS(2)
-	l.register(other, https(other.PeerURL))
-	l.awaitSwitch()
-	l.verify()
+// These servers neither dial https by themselves nor register their URL.
+func TestBesideOlderServer(t *testing.T) {
+	t.Parallel()
+	for name, binary := range map[string]string{
+		"etcd": harness.Tool(t, "etcd"), "0.4.0": harness.Released(t, "811505be"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, "", "", binary)
+			other := l.Members[2]
+			l.write(l.Members[0])
+			l.Kill()
+			l.launchWithTLS(l.Members...)
+			l.write(l.Members[0])
+			awaitHTTPS(t, other, l.Members[:2]...)
+			l.verify()
+			l.expectHTTPS(2)
+			l.register(other, https(other.PeerURL))
+			l.awaitSwitch()
+			l.verify()
+		})
+	}
 }
 
 // etcd ignores these flags once it has data.

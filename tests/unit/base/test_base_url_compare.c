@@ -40,6 +40,19 @@ static void test_spellings(void **state)
     }
 }
 
+static void test_gains_tls(void **state)
+{
+    (void)state;
+    assert_true(url_gains_tls("http://m1:2380", "https://M1.:2380"));
+    assert_false(url_gains_tls("https://m1:2380", "http://m1:2380"));
+    assert_false(url_gains_tls("https://m1:2380", "https://m1:2380"));
+    assert_false(url_gains_tls("http://m1:2380", "http://m1:2380"));
+    assert_false(url_gains_tls("http://m1:2380", "https://m1:2381"));
+    assert_false(url_gains_tls("http://m1:2380", "https://m2:2380"));
+    assert_false(url_gains_tls("unix://m1:2380", "https://m1:2380"));
+    assert_false(url_gains_tls("", "https://m1:2380"));
+}
+
 static void test_zones(void **state)
 {
     static const char *const cases[][2] = {
@@ -74,6 +87,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_spellings),
+        cmocka_unit_test(test_gains_tls),
         cmocka_unit_test(test_zones),
     };
 
