@@ -27,9 +27,6 @@ static const struct {
                         "volumes are lost,",
                         "Recover a lost quorum"},
     [COMPOSE_RESTORE] = {NULL, "Restore"},
-    [COMPOSE_SEPARATE] = {"save a snapshot of each cluster instead, and "
-                          "restore the one that you need;",
-                          "Restore"},
     [COMPOSE_NOSPACE] = {NULL, "Clear a NOSPACE alarm"},
     [COMPOSE_UPGRADE] = {NULL, "Upgrade"},
 };

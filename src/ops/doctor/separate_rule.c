@@ -8,13 +8,13 @@ static void report_separate(struct diagnosis *d, const char *problem)
                DOCTOR_CRITICAL, problem,
                remedy_in_compose(
                    d,
-                   "If they should be one cluster, stop the clients, and keep "
-                   "the cluster whose data you need. Stop each other member, "
-                   "move its data directory away, and add it to that cluster "
-                   "as a new member. If they should be separate, remove the "
-                   "others from --endpoints and from each member's "
-                   "--initial-cluster.",
-                   COMPOSE_SEPARATE),
+                   "If they should be one cluster, stop the clients, save a "
+                   "snapshot of each, "
+                   "and restore the cluster from the one that you want to "
+                   "keep. They cannot be merged. "
+                   "If they should be separate, remove the other cluster's "
+                   "members from --endpoints and --initial-cluster.",
+                   COMPOSE_RESTORE),
                NULL});
 }
 
@@ -27,7 +27,10 @@ void rule_separate_clusters(struct diagnosis *d)
         report_separate(
             d, diagnosis_format(d, "%s.", d->cluster->separate_endpoints));
     while ((d->member = set_take(d, &rest)) != NULL)
-        if (d->member->facts[DOCTOR_SEPARATE_PEERS] > 0)
+        if (diagnosis_knows_recent(
+                d, DOCTOR_SEPARATE_PEERS,
+                "whether its peers serve as another cluster") &&
+            d->member->facts[DOCTOR_SEPARATE_PEERS] > 0)
             report_separate(
                 d, diagnosis_format(
                        d,
