@@ -1,25 +1,7 @@
-# Adds TLS for clients and peers to the cluster in docker-compose.yml:
+# Adds TLS for clients and peers to the cluster in docker-compose.yml, also if it has data.
+# See "Turn on TLS" in docs/compose.md.
 #
-#   docker-compose -f docker-compose.yml -f docker-compose.tls.yml up -d
-#   docker-compose exec etcd1 etcdctl endpoint health --cluster
-#
-# The certs service generates the certificates in a volume on the first run, then
-# exits. To connect from the host, copy the client certificate:
-#
-#   docker cp etcd1:/certs/client ./client-certs
-#   etcdctl --endpoints https://localhost:2379 --cacert client-certs/ca.pem \
-#     --cert client-certs/client.pem --key client-certs/client.key get / --prefix
-#
-# The web console is at https://localhost:8080 and requires the same certificate.
-# Convert it, then import client.p12 into your browser:
-#
-#   openssl pkcs12 -export -in client-certs/client.pem \
-#     -inkey client-certs/client.key -out client.p12
-#
-# A cluster that was created without TLS has http peer URLs stored in its data.
-# Change them with `etcdctl member update`, or delete the cluster and all its data
-# with `docker-compose down -v`.
-version: "3.7"
+# The service certs creates the missing certificates in a volume, and then exits.
 
 x-tls: &tls
   ETCD_INITIAL_CLUSTER: etcd1=https://etcd1:2380,etcd2=https://etcd2:2380,etcd3=https://etcd3:2380
@@ -30,11 +12,11 @@ x-tls: &tls
   ETCD_CLIENT_CERT_AUTH: "true"
   ETCD_PEER_TRUSTED_CA_FILE: /certs/ca.pem
   ETCD_PEER_CLIENT_CERT_AUTH: "true"
-  # Settings for etcdctl inside the containers.
+  # Settings for etcdctl inside the containers. It acts as the user root.
   ETCDCTL_ENDPOINTS: https://localhost:2379
   ETCDCTL_CACERT: /certs/ca.pem
-  ETCDCTL_CERT: /certs/client.pem
-  ETCDCTL_KEY: /certs/client.key
+  ETCDCTL_CERT: /certs/root.pem
+  ETCDCTL_KEY: /certs/root.key
 
 x-member: &member
   depends_on:
@@ -44,16 +26,18 @@ x-member: &member
 services:
   certs:
     image: chorad
-    # This service runs before etcd1 would build the image.
-    build: {context: ., dockerfile: docker/Dockerfile}
+    pull_policy: never
+    depends_on: [build]
     user: root
     restart: "no"
     healthcheck: {disable: true}
-    entrypoint: ["sh", "-euc"]
     command:
+      - sh
+      - -euc
       - |
         [ -e /certs/ca.pem ] || chorad certs --out /certs \
             --members etcd1,etcd2,etcd3 --host localhost,127.0.0.1
+        [ -e /certs/root.pem ] || chorad certs client root --out /certs
         mkdir -p /certs/client
         cp /certs/ca.pem /certs/client.pem /certs/client.key /certs/client/
         chown -R chorad:chorad /certs

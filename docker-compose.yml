@@ -1,21 +1,13 @@
 # Runs a three-member cluster. Clients connect to localhost:2379, 2389 or 2399.
-# The web console is at http://localhost:8080, 8081 and 8082.
+# The web console is at http://localhost:8080, 8081 and 8082. docs/compose.md has every task.
 #
-#   docker-compose up -d      # start the cluster
-#   docker-compose ps         # show the health of each member
-#   docker-compose exec etcd1 etcdctl endpoint health --cluster
-#   docker-compose exec etcd1 chorad history KEY    # show who has changed a key
-#   docker-compose down       # stop the cluster and keep its data
+#   docker compose up -d      # start the cluster
+#   docker compose ps         # show the health of each member
+#   docker compose exec etcd1 etcdctl endpoint health --cluster
+#   docker compose down       # stop the cluster and keep its data
 #
-# The monitoring profile adds Prometheus, with alert rules, at http://localhost:9090:
-#
-#   docker-compose --profile monitoring up -d
-#
-# This file's directory is mounted read-only as each member's working directory,
-# so commands in a container can read a backup that is stored here:
-#
-#   docker-compose run etcd1 etcdctl snapshot restore backup.db ...
-version: "3.7"
+# This file's directory is mounted read-only as each member's working directory, so commands
+# in a container can read a snapshot that is stored here. They can write only to ./apps.
 
 # Settings shared by all members. Every flag has an ETCD_* variable.
 x-settings: &settings
@@ -37,11 +29,14 @@ x-settings: &settings
   ETCD_DATA_DIR: /etcd-data
   # For `chorad history`. It takes at most 128 MiB, or ETCD_AUDIT_LOG_SIZE.
   ETCD_AUDIT_LOG: /etcd-data/audit
+  # For `chorad app`: where it writes an application's folder, and the published client ports.
+  CHORAD_APP_DIR: /host/apps
+  CHORAD_APP_ENDPOINTS: localhost:2379,localhost:2389,localhost:2399
 
 x-member: &member
   image: chorad
-  # etcd1 builds the image. Concurrent builds of one tag would collide.
   pull_policy: never
+  depends_on: [build]
   # The server makes the user chorad own the volume, then runs as that user.
   user: root
   working_dir: /host
@@ -55,11 +50,20 @@ x-member: &member
     start_period: 30s
 
 services:
-  etcd1:
-    <<: *member
+  # Builds the members' image, and has no container. If several services built one tag, their
+  # builds would collide. If one member built it, docker-compose 1.29 could look for the image
+  # of another member first, because it orders the services of several files at random.
+  build:
+    image: chorad
+    pull_policy: never
     build:
       context: .
       dockerfile: docker/Dockerfile
+    deploy:
+      replicas: 0
+
+  etcd1:
+    <<: *member
     container_name: etcd1
     hostname: etcd1
     environment:
@@ -69,7 +73,7 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcd1:2380
       ETCD_ADVERTISE_CONSOLE_URLS: http://localhost:8080
     ports: ["127.0.0.1:2379:2379", "127.0.0.1:2380:2380", "127.0.0.1:8080:8080"]
-    volumes: [etcd1-data:/etcd-data, ".:/host:ro"]
+    volumes: [etcd1-data:/etcd-data, ".:/host:ro", ./apps:/host/apps]
 
   etcd2:
     <<: *member
@@ -82,7 +86,7 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcd2:2380
       ETCD_ADVERTISE_CONSOLE_URLS: http://localhost:8081
     ports: ["127.0.0.1:2389:2379", "127.0.0.1:2390:2380", "127.0.0.1:8081:8080"]
-    volumes: [etcd2-data:/etcd-data, ".:/host:ro"]
+    volumes: [etcd2-data:/etcd-data, ".:/host:ro", ./apps:/host/apps]
 
   etcd3:
     <<: *member
@@ -95,11 +99,12 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcd3:2380
       ETCD_ADVERTISE_CONSOLE_URLS: http://localhost:8082
     ports: ["127.0.0.1:2399:2379", "127.0.0.1:2400:2380", "127.0.0.1:8082:8080"]
-    volumes: [etcd3-data:/etcd-data, ".:/host:ro"]
+    volumes: [etcd3-data:/etcd-data, ".:/host:ro", ./apps:/host/apps]
 
   prometheus:
     profiles: [monitoring]
     image: chorad-prometheus
+    pull_policy: never
     build:
       context: docker
       dockerfile: Dockerfile.prometheus
