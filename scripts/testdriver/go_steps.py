@@ -41,7 +41,7 @@ CLUSTER = Package("kubernetes-cluster", ROOT / "tests/kubernetes-cluster", ENV,
                    "-exec", str(ROOT / "tests/kubernetes-cluster/cluster")])
 # The folders that the step `harness` leaves to other steps.
 OWN_STEP = [API.folder, CONSOLE.folder, HELM.folder, CLUSTER.folder,
-            *(API.folder / name for name in ("image", "tarball", "arm64", "patroni"))]
+            *(API.folder / name for name in ("image", "compose", "tarball", "arm64", "patroni"))]
 
 
 def _ready(ctx: Context, step: str) -> bool:

@@ -35,6 +35,13 @@ def containers(ctx: Context) -> None:
         _run_package(ctx, "containers", "image")
 
 
+def compose(ctx: Context) -> None:
+    programs = ROOT / "tests/tools/compose"
+    if (ctx.go("compose") and ctx.server() and ctx.tools() and docker_image(ctx, "compose", "test")
+            and ctx.prepare("compose programs", programs, [programs])):
+        _run_package(ctx, "compose", "compose")
+
+
 def tarball(ctx: Context) -> None:
     if ctx.go("tarball") and has_docker(ctx, "tarball") and ctx.tools():
         if folder := _package(ctx, "tarball", "--only", "tarball"):

@@ -47,6 +47,7 @@ STEPS: dict[str, tuple[Step, str]] = {
     "faults": (script_steps.faults, "kills, partitions and disk faults (scripts/faults)"),
     "image": (script_steps.image, "only Debian's base image, for docker and package"),
     "docker": (script_steps.docker, "the compose cluster and its documented commands"),
+    "compose": (install_steps.compose, "the commands of docs/compose.md, beside clients"),
     "kubernetes": (go_steps.kubernetes, "the Helm chart's rendering, and its pods in Docker"),
     "kubernetes-cluster": (go_steps.kubernetes_cluster, "the kubeadm pod and the chart, in a real cluster"),
     "containers": (install_steps.containers, "the image, with other images' commands and volumes"),
@@ -72,17 +73,17 @@ QUICK: Tier = [
 
 # The run is limited by the CPU. The steps that mostly wait start first, and the background
 # lane uses the time that they leave. scripts/package configures the release tree again, so
-# it runs in the lane of the other steps that read that tree. docker and api-start use the same
-# console ports.
+# it runs in the lane of the other steps that read that tree. docker, compose and api-start use the
+# same ports.
 EXTENDED: Tier = [
     [Lane("build")],
     [Lane("api-extended console api-asan api-tsan abuse faults"),
-     Lane("docker api-start kubernetes containers"),
+     Lane("docker compose api-start kubernetes containers"),
      Lane("interop config harness lint dialect package tarball asan tsan"),
      Lane("sanitized fuzz seeds plants sim-asan tidy-changed vet", background=True)],
 ]
 
 RELEASE: Tier = [[Lane(" ".join([
     "unit asan tsan api api-asan api-tsan console harness interop kubernetes seeds plants",
-    "sim-asan fuzz tidy lint dialect patroni kubernetes-cluster systemd arm64",
+    "sim-asan fuzz tidy lint dialect compose patroni kubernetes-cluster systemd arm64",
     *map("-".join, PLATFORMS)]))]]

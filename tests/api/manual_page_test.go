@@ -11,43 +11,6 @@ import (
 	"chorad.tests/api/harness"
 )
 
-// manualPage is a Markdown file, split into the parts that tests check.
-type manualPage struct {
-	anchors map[string]bool
-	links   []manualLink
-	steps   []manualStep
-	// indented has the lines of code blocks that have no fence.
-	indented []int
-}
-
-type manualLink struct {
-	line   int
-	target string
-}
-
-// manualStep is a fenced code block or a "<!-- test: COMMAND -->" comment.
-type manualStep struct {
-	line    int
-	section string // anchor of the enclosing level-2 heading
-	hidden  bool   // a comment, not a block
-	info    string // the text after the opening fence
-	text    string
-}
-
-var (
-	headingPattern  = regexp.MustCompile(`^(#+) (.*)`)
-	linkPattern     = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	codeSpanPattern = regexp.MustCompile("`[^`]*`")
-	hiddenPattern   = regexp.MustCompile(`^<!-- test: (.*) -->$`)
-	notInAnchor     = regexp.MustCompile(`[^\pL\pN_ -]`)
-)
-
-// headingAnchor returns the anchor that GitHub generates for a heading.
-func headingAnchor(title string) string {
-	plain := notInAnchor.ReplaceAllString(strings.ToLower(title), "")
-	return strings.ReplaceAll(plain, " ", "-")
-}
-
 func readRepositoryFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(harness.Root(), path))
@@ -55,53 +18,6 @@ func readRepositoryFile(t *testing.T, path string) string {
 		t.Fatal(err)
 	}
 	return string(text)
-}
-
-func readManualPage(t *testing.T, path string) manualPage {
-	t.Helper()
-	return readPageBelow(t, harness.Root(), path)
-}
-
-func readPageBelow(t *testing.T, root, path string) manualPage {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, path))
-	harness.Must(t, err)
-	page := manualPage{anchors: map[string]bool{}}
-	var block *manualStep
-	section, previous := "", ""
-	for i, line := range strings.Split(string(text), "\n") {
-		info, fence := strings.CutPrefix(strings.TrimSpace(line), "```")
-		heading := headingPattern.FindStringSubmatch(line)
-		hidden := hiddenPattern.FindStringSubmatch(line)
-		switch {
-		case block != nil && fence:
-			page.steps, block = append(page.steps, *block), nil
-		case block != nil:
-			block.text += line + "\n"
-		case fence:
-			block = &manualStep{line: i + 1, section: section, info: info}
-		case heading != nil:
-			page.anchors[headingAnchor(heading[2])] = true
-			if len(heading[1]) == 2 {
-				section = headingAnchor(heading[2])
-			}
-		case hidden != nil:
-			page.steps = append(page.steps, manualStep{line: i + 1,
-				section: section, hidden: true, text: hidden[1]})
-		case previous == "" && strings.HasPrefix(line, "    "):
-			page.indented = append(page.indented, i+1)
-		default:
-			prose := codeSpanPattern.ReplaceAllString(line, "code")
-			for _, link := range linkPattern.FindAllStringSubmatch(prose, -1) {
-				page.links = append(page.links, manualLink{i + 1, link[1]})
-			}
-		}
-		previous = line
-	}
-	if block != nil {
-		t.Fatalf("%s:%d: the code block is not closed", path, block.line)
-	}
-	return page
 }
 
 // markdownFiles returns the matching paths, relative to the repository.
@@ -124,20 +40,20 @@ func markdownFiles(t *testing.T, patterns ...string) []string {
 // files that they name. Links to other sites are not fetched.
 func checkLinks(t *testing.T, root, path string) []string {
 	var targets []string
-	for _, link := range readPageBelow(t, root, path).links {
-		if strings.Contains(link.target, "://") {
+	for _, link := range harness.ReadPage(t, root, path).Links {
+		if strings.Contains(link.Target, "://") {
 			continue
 		}
-		file, anchor, hasAnchor := strings.Cut(link.target, "#")
+		file, anchor, hasAnchor := strings.Cut(link.Target, "#")
 		target := path
 		if file != "" {
 			target = filepath.Join(filepath.Dir(path), file)
 		}
 		targets = append(targets, target)
 		if _, err := os.Stat(filepath.Join(root, target)); err != nil || !filepath.IsLocal(target) {
-			t.Errorf("%s:%d: %s does not exist", path, link.line, target)
-		} else if hasAnchor && !readPageBelow(t, root, target).anchors[anchor] {
-			t.Errorf("%s:%d: %s has no heading #%s", path, link.line, target, anchor)
+			t.Errorf("%s:%d: %s does not exist", path, link.Line, target)
+		} else if hasAnchor && !harness.ReadPage(t, root, target).Anchors[anchor] {
+			t.Errorf("%s:%d: %s has no heading #%s", path, link.Line, target, anchor)
 		}
 	}
 	return targets

@@ -27,6 +27,10 @@ func TestManual(t *testing.T) {
 		if path == "docs/performance.md" {
 			continue
 		}
+		// The package "compose" runs its commands on containers.
+		if path == "docs/compose.md" {
+			continue
+		}
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".md"), func(t *testing.T) {
 			t.Parallel()
 			dir := harness.Memory
@@ -55,33 +59,33 @@ var blockOption = regexp.MustCompile(`(\w+)(?:=("[^"]*"|\S+))?`)
 
 // add appends the steps of one section of a page, or of all if section is "".
 func (s *manualScript) add(path, section string) {
-	page := readManualPage(s.t, path)
-	if section != "" && !page.anchors[section] {
+	page := harness.ReadPage(s.t, harness.Root(), path)
+	if section != "" && !page.Anchors[section] {
 		s.t.Fatalf("%s has no section #%s", path, section)
 	}
-	for _, line := range page.indented {
+	for _, line := range page.Indented {
 		s.t.Errorf("%s:%d: use a fenced code block", path, line)
 	}
-	for _, step := range page.steps {
-		if section != "" && step.section != section {
+	for _, step := range page.Steps {
+		if section != "" && step.Section != section {
 			continue
 		}
-		where := fmt.Sprintf("%s:%d", path, step.line)
-		target, follow := strings.CutPrefix(step.text, "follow ")
+		where := fmt.Sprintf("%s:%d", path, step.Line)
+		target, follow := strings.CutPrefix(step.Text, "follow ")
 		switch {
-		case step.hidden && follow:
+		case step.Hidden && follow:
 			file, anchor, _ := strings.Cut(target, "#")
 			s.add(filepath.Join(filepath.Dir(path), file), anchor)
-		case step.hidden:
-			fmt.Fprintf(&s.text, "at %s\n%s\n", where, step.text)
+		case step.Hidden:
+			fmt.Fprintf(&s.text, "at %s\n%s\n", where, step.Text)
 		default:
 			s.addBlock(where, step)
 		}
 	}
 }
 
-func (s *manualScript) addBlock(where string, step manualStep) {
-	language, options, _ := strings.Cut(step.info, " ")
+func (s *manualScript) addBlock(where string, step harness.PageStep) {
+	language, options, _ := strings.Cut(step.Info, " ")
 	// The package "examples" compares Go and Python blocks with the programs that it runs.
 	if slices.Contains([]string{"text", "json", "yaml", "go", "python"}, language) {
 		return
@@ -93,7 +97,7 @@ func (s *manualScript) addBlock(where string, step manualStep) {
 	for _, option := range blockOption.FindAllStringSubmatch(options, -1) {
 		switch name, value := option[1], option[2]; {
 		case name == "skip" && len(value) > len(`""`):
-			s.t.Logf("%s: not run, %s:\n%s", where, value, step.text)
+			s.t.Logf("%s: not run, %s:\n%s", where, value, step.Text)
 			return
 		case name == "on" && value != "":
 			hosts = strings.ReplaceAll(value, ",", " ")
@@ -104,7 +108,7 @@ func (s *manualScript) addBlock(where string, step manualStep) {
 		}
 	}
 	s.blocks++
-	file := s.write(fmt.Sprintf("block%d.sh", s.blocks), step.text)
+	file := s.write(fmt.Sprintf("block%d.sh", s.blocks), step.Text)
 	fmt.Fprintf(&s.text, "at %s\n%s %q %s\n", where, mode, file, hosts)
 }
 

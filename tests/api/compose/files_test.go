@@ -1,0 +1,29 @@
+package compose
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"chorad.tests/api/harness"
+)
+
+// TestOneBuildPerTag checks each overlay alone, and all together. Compose 2 builds all
+// services at once, and two builds of one tag collide.
+func TestOneBuildPerTag(t *testing.T) {
+	withPrograms(t, func(t *testing.T, c *checkout) {
+		c.publish()
+		c.clone()
+		c.shell("touch s3.env; echo CHORAD_S3_URL=s3://example >>.env")
+		overlays, err := filepath.Glob(filepath.Join(c.dir, "docker-compose.*.yml"))
+		harness.Must(t, err)
+		for _, files := range append(overlays, strings.Join(overlays, ":")) {
+			config := c.shell("COMPOSE_FILE=docker-compose.yml:" + files + " docker compose config")
+			config = regexp.MustCompile(`(?ms)^x-.*`).ReplaceAllString(config, "")
+			if builds := strings.Count(config, "dockerfile: docker/Dockerfile"); builds != 1 {
+				t.Errorf("with %s, %d services build the image", files, builds)
+			}
+		}
+	}, compose2)
+}
