@@ -118,17 +118,11 @@ func (c *checkout) publish() {
 
 // publishRelease commits the compose files and the server of the last release.
 func (c *checkout) publishRelease() {
-	tools := filepath.Dir(harness.Tool(c.t, "etcd"))
-	built := harness.Command(c.t, 15*time.Minute, "", nil,
-		filepath.Join(harness.Root(), "tests/tools/build-release"), releasedCommit, tools)
-	if built.Code == 3 {
-		c.t.Skip(strings.TrimSpace(built.Stdout))
-	}
-	built.Expect(c.t, 0, "")
+	server := harness.Released(c.t, releasedCommit)
 	c.shell(`set -fo pipefail
 		git -C "$REPOSITORY" archive ` + releasedCommit + ` ` + composeFiles + ` | tar -x -C ../upstream
 		cd ../upstream
-		install -s ` + harness.Tool(c.t, "chorad-"+releasedCommit) + ` docker/chorad
+		install -s ` + server + ` docker/chorad
 		printf '%s\n' 'FROM ` + image + `' \
 			'COPY docker/chorad docker/entrypoint docker/etcdctl docker/healthcheck /usr/local/bin/' >docker/Dockerfile
 		git add -A; git commit -qm released`)
