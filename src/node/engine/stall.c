@@ -64,8 +64,9 @@ static uint64_t timeout_factor(const struct engine *engine)
  * elections. */
 bool engine_may_campaign(const struct engine *engine)
 {
-    return engine->conf.voters.count < 2 ||
-           wal_stall_ns(engine) <= engine_election_ns(engine);
+    if (engine->conf.voters.count < 2)
+        return !engine->defers_self_election;
+    return wal_stall_ns(engine) <= engine_election_ns(engine);
 }
 
 void engine_tick_raft(struct engine *engine)

@@ -85,13 +85,27 @@ static uint64_t choose_pause_ns(const struct other_clusters *others)
     return MIN(MAX(2 * others->pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
 }
 
-static void end_poll_round(struct other_clusters *others)
+/* Returns whether the responses of this round make it useless to wait for a restored peer. */
+static bool may_end_wait(const struct other_clusters *others)
 {
     bool have_all_responded = true;
+    bool would_all_follow = true;
 
-    for (size_t i = 0; i < others->n_peers; i++)
-        have_all_responded &= others->peers[i].status != 0;
-    if (have_all_responded && others->restored.n == 0)
+    for (size_t i = 0; i < others->n_peers; i++) {
+        unsigned status = others->peers[i].status;
+
+        have_all_responded &= status != 0;
+        would_all_follow &= status == 0 || status == COMPARE_IDLE;
+    }
+    /* A sole voter's election would come before the round's other responses. */
+    if (others->n_calls > 0 && engine_is_sole_voter(others->members->engine))
+        return false;
+    return others->restored.n == 0 && (have_all_responded || !would_all_follow);
+}
+
+static void end_poll_round(struct other_clusters *others)
+{
+    if (may_end_wait(others))
         end_wait_for_peers(others);
     report_separate_peers(others);
     others->pause_ns = choose_pause_ns(others);
@@ -123,11 +137,10 @@ static void on_compared(struct peers_call *call, int err, unsigned status,
     if (peer->status == COMPARE_RESTORED &&
         others->members->config->follows_restores)
         note_restored_peer(others, body);
-    else if (peer->status != 0 && peer->status != COMPARE_IDLE &&
-             others->restored.n == 0)
-        end_wait_for_peers(others);
     if (others->n_calls == 0)
         end_poll_round(others);
+    else if (may_end_wait(others))
+        end_wait_for_peers(others);
 }
 
 /* ---- the requests ---- */

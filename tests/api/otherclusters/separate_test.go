@@ -54,3 +54,20 @@ func TestAClusterAtAFormerPeersURLIsNotReported(t *testing.T) {
 		t.Fatalf("an unrelated cluster was reported\n%s%s", first.LogTail(5), reused.LogTail(5))
 	}
 }
+
+// Each of these members is its cluster's only voter, and would elect itself at once.
+func TestARestoreEndsSeparateClusters(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	for _, m := range s.Members {
+		s.restoreAlone(m)
+	}
+	s.launch(s.Members...)
+	for _, m := range s.Members {
+		put(t, m, "only-"+m.Name)
+	}
+	s.stop()
+	s.restore(s.Members[0])
+	s.launch(s.Members...)
+	s.requireKeys("kept", s.Members...)
+}
