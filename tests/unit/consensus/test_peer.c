@@ -505,9 +505,9 @@ static void other_clusters_are_refused(void **state)
     b->config.cluster_id = 0xc2;
     member_start(b);
     bed_introduce(bed);
-    bed_until(bed, a->peers->list->readers[0].logged[0] &&
-                       b->peers->list->readers[0].logged[0]);
-    assert_string_equal(a->peers->list->readers[0].logged,
+    bed_until(bed, a->peers->list->readers[0].logged[0].why[0] &&
+                       b->peers->list->readers[0].logged[0].why[0]);
+    assert_string_equal(a->peers->list->readers[0].logged[0].why,
                         "http status 412: cluster ID mismatch");
     struct raft_message m = append_of(1, 2, 5, 0, 1, 100);
     peers_send(a->peers, &m, 1);
@@ -526,8 +526,8 @@ static void old_versions_are_refused(void **state)
     b->config.min_cluster_version = "2.1.0";
     member_start(b);
     bed_introduce(bed);
-    bed_until(bed, b->peers->list->readers[0].logged[0]);
-    assert_string_equal(b->peers->list->readers[0].logged,
+    bed_until(bed, b->peers->list->readers[0].logged[0].why[0]);
+    assert_string_equal(b->peers->list->readers[0].logged[0].why,
                         "http status 412: incompatible version");
     (void)a;
 }
