@@ -83,6 +83,10 @@ static int find_pool(struct call *c, struct conn_pool **pool)
     peer_urls_init(&c->urls, (const char *const[]){c->call->url, NULL});
     if (peers->config.prefers_tls)
         peer_urls_prefer_tls(&c->urls);
+    /* A call by URL must not use plain text where the member's streams no longer do. */
+    for (peer = peers->list; peer != NULL; peer = peer->next)
+        if (peer_urls_skip(&peer->urls, c->call->url))
+            peer_urls_note_response(&c->urls, 0);
     conn_pool_init(&c->pool, &peers->net, &peers->self, &c->urls,
                    peers->limits.dial_ms, peers->limits.pool_idle_ms);
     c->own_pool = true;

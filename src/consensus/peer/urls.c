@@ -3,6 +3,7 @@
 
 #include "chorad/base/log.h"
 #include "chorad/base/mem.h"
+#include "chorad/base/url_compare.h"
 
 #include <stdint.h>
 #include <stdlib.h>
@@ -102,6 +103,14 @@ void peer_urls_note_response(struct peer_urls *urls, size_t picked)
         return;
     urls->picked = picked;
     urls->skips_http = true;
+}
+
+bool peer_urls_skip(const struct peer_urls *urls, const char *url)
+{
+    for (size_t i = 0; urls->skips_http && i < urls->upgraded; i++)
+        if (url_gains_tls(url, urls->all.items[i].text))
+            return true;
+    return false;
 }
 
 const struct url *peer_urls_pick(const struct peer_urls *urls)

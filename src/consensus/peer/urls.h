@@ -28,6 +28,8 @@ void peer_urls_prefer_tls(struct peer_urls *urls);
 /* Records that the member has responded at the URL with index `picked`. If that is such an
  * https form, no http URL is selected again, so breaking a connection cannot downgrade it. */
 void peer_urls_note_response(struct peer_urls *urls, size_t picked);
+/* Returns whether `url` is an http URL that is no longer selected for that reason. */
+bool peer_urls_skip(const struct peer_urls *urls, const char *url);
 
 /* Returns the URL to try next, or NULL if there is none. */
 const struct url *peer_urls_pick(const struct peer_urls *urls);

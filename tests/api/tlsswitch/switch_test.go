@@ -180,7 +180,7 @@ func TestNoDowngrade(t *testing.T) {
 	listener, err := harness.Listen(strings.TrimPrefix(peer.PeerURL, "http://"))
 	harness.Must(t, err)
 	defer listener.Close()
-	for handshakes := 0; handshakes < 20; {
+	for handshakes := 0; handshakes < 100; {
 		conn, err := listener.Accept()
 		harness.Must(t, err)
 		first := make([]byte, 1)
