@@ -217,7 +217,7 @@ func TestRootRestoresForTheOwner(t *testing.T) {
 	s.Kill()
 	harness.Run(t, "chown", "-R", fmt.Sprint(owner), s.first.DataDir).Expect(t, 0, "")
 
-	s.inside(s.first, "snapshot", "restore", snapshot).Expect(t, 0, "")
+	s.inside(s.first, "snapshot", "restore", snapshot).Expect(t, 0, "The old data is in")
 	harness.Must(t, filepath.Walk(s.first.DataDir, func(path string, info fs.FileInfo, err error) error {
 		if err == nil && info.Sys().(*syscall.Stat_t).Uid != owner {
 			t.Errorf("%s does not belong to the owner of the data directory", path)
