@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +26,9 @@ const (
 	// restoreBump is the least by which a restore raises the revision.
 	restoreBump = 1_000_000_000
 )
+
+// viewLine matches the lines of an agent's output that are not its log.
+var viewLine = regexp.MustCompile(`(?m)^\{.*\n`)
 
 // clients are a writer and both example agents, which run on the host.
 type clients struct {
@@ -212,7 +216,7 @@ func (l *clients) checkAgents() {
 		l.await("the agent in "+language, l.config.Endpoints, func(ctx context.Context, client *clientv3.Client) error {
 			got, err := client.Get(ctx, capabilities+language+"/health", clientv3.WithMinModRev(revision))
 			if output := agent.Output(); err == nil && (len(got.Kvs) == 0 || !strings.Contains(output, marker)) {
-				return fmt.Errorf("it does not write or does not watch:\n%s", output[max(0, len(output)-2000):])
+				return fmt.Errorf("it does not write or does not watch:\n%s", viewLine.ReplaceAllString(output, ""))
 			}
 			return err
 		})
