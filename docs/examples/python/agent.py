@@ -27,6 +27,7 @@ GRPC_OPTIONS = [
     ("grpc.keepalive_timeout_ms", TIMEOUT_SECONDS * 1000),
     ("grpc.http2.max_pings_without_data", 0),  # Keep pinging during a quiet watch.
     ("grpc.max_receive_message_length", -1),  # A listing can exceed the default of 4 MiB.
+    ("grpc.enable_retries", 0),  # With retries, a renewal can hang after a server restart.
 ]
 T = TypeVar("T")
 
