@@ -100,8 +100,22 @@ func (l *lab) restartPlain() {
 }
 
 // write starts a writer at the member, and returns once it has had writes acknowledged.
-// The writer continues until its member stops or the next one starts.
+// The writer continues until a call fails or the next writer starts.
 func (l *lab) write(s *harness.Server) {
+	l.t.Helper()
+	before := l.book.Acknowledged()
+	done := l.startWriter(s)
+	harness.Await(l.t, "acknowledged writes", func() bool {
+		// A change of the leader can fail a call.
+		if len(done) > 0 {
+			l.t.Log("restarting the writer")
+			done = l.startWriter(s)
+		}
+		return l.book.Acknowledged() > before+10
+	})
+}
+
+func (l *lab) startWriter(s *harness.Server) <-chan error {
 	l.t.Helper()
 	l.stop()
 	harness.Must(l.t, s.WaitReady())
@@ -109,14 +123,13 @@ func (l *lab) write(s *harness.Server) {
 	harness.Must(l.t, l.book.Verify(s.Endpoint))
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	before := l.book.Acknowledged()
 	go func() { done <- l.book.Load(ctx, s.Endpoint) }()
 	l.stop = func() {
 		l.stop = func() {}
 		cancel()
 		harness.Must(l.t, <-done)
 	}
-	harness.Await(l.t, "acknowledged writes", func() bool { return l.book.Acknowledged() > before+10 })
+	return done
 }
 
 // verify checks that every member has every acknowledged write.
