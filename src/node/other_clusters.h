@@ -14,7 +14,8 @@
  * and acknowledge writes that they must not give up. A member that follows restores therefore
  * does not vote after its startup until one of these has happened:
  *
- *   - every named peer has responded, or a few election timeouts have passed;
+ *   - every named peer has responded;
+ *   - a few election timeouts have passed in which no restored peer has announced its startup;
  *   - the member has a leader, or a peer would not follow a restore anyway. */
 #ifndef CHORAD_NODE_OTHER_CLUSTERS_H
 #define CHORAD_NODE_OTHER_CLUSTERS_H
@@ -50,10 +51,23 @@ struct other_clusters {
 
 /* Call it once the transport is open. */
 void other_clusters_open(struct other_clusters *others);
+/* A restored peer is starting. Has no effect once the wait for the peers has ended. */
+void other_clusters_prolong_wait(struct other_clusters *others);
 /* Call it on every tick. */
 void other_clusters_check(struct other_clusters *others, uint64_t now_ns);
 /* Call it after the transport has closed. */
 void other_clusters_close(struct other_clusters *others);
+
+/* ---- announce.c ---- */
+
+struct restore_announcer;
+
+/* Call it before the store opens. Returns NULL unless the member has been restored to replace its
+ * cluster, and has had no leader since. */
+struct restore_announcer *restore_announcer_start(
+    const struct node_config *config);
+/* Accepts NULL. Blocks for at most one request. */
+void restore_announcer_stop(struct restore_announcer *announcer);
 
 /* ---- serve.c ---- */
 

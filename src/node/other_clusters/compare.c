@@ -55,6 +55,23 @@ static bool precedes_restore(const struct member_view *own,
     return caller->idle_ms > facts->now_ms - own->identity.restored_ms;
 }
 
+/* The caller has measured its duration before the request was sent. */
+static bool may_seem_later(const struct member_view *own,
+                           const struct member_view *caller,
+                           const struct compare_facts *facts)
+{
+    return caller->idle_ms > 0 &&
+           caller->idle_ms + COMPARE_TIMEOUT_MS >
+               compare_age_ms(own->identity.restored_ms, facts->now_ms);
+}
+
+bool compare_announces_restore(const struct member_view *own,
+                               const struct member_view *caller)
+{
+    return caller->member_id == 0 && is_unused_restore(caller) &&
+           own->idle_ms > caller->idle_ms;
+}
+
 enum comparison compare_members(const struct member_view *own,
                                 const struct member_view *caller,
                                 const struct compare_facts *facts)
@@ -66,7 +83,8 @@ enum comparison compare_members(const struct member_view *own,
         if (precedes && caller->follows_restores)
             return COMPARE_RESTORED;
         if (!precedes && is_unused_restore(own) && !is_unused_restore(caller))
-            return COMPARE_OUTDATED;
+            return may_seem_later(own, caller, facts) ? COMPARE_TOO_CLOSE
+                                                      : COMPARE_OUTDATED;
     }
     if (facts->names_caller && own->has_leader && caller->has_leader &&
         is_other_cluster(own, caller))

@@ -11,6 +11,7 @@
 
 /* A GET on the peer port, whose body is the result of member_view_format. */
 #define COMPARE_PATH "/chorad/compare"
+#define COMPARE_TIMEOUT_MS 2000
 
 /* The values are the statuses of the response. */
 enum comparison {
@@ -23,6 +24,8 @@ enum comparison {
     COMPARE_SEPARATE = 409,
     /* The caller has run since the responder's restore, which is therefore abandoned. */
     COMPARE_OUTDATED = 410,
+    /* The request's delay may hide that the caller precedes the restore. It must ask again. */
+    COMPARE_TOO_CLOSE = 503,
 };
 
 struct member_view {
@@ -47,6 +50,10 @@ struct compare_facts {
 enum comparison compare_members(const struct member_view *own,
                                 const struct member_view *caller,
                                 const struct compare_facts *facts);
+
+/* Returns whether the caller is opening a store that was restored after this member's last entry. */
+bool compare_announces_restore(const struct member_view *own,
+                               const struct member_view *caller);
 
 /* Returns the time since `then_ms`, which is 0 if the clock was set back before it. */
 uint64_t compare_age_ms(uint64_t then_ms, uint64_t now_ms);

@@ -12,7 +12,6 @@
 
 #define NAMED_PEERS_MAX 64
 #define RESPONSE_MAX ((size_t)64 << 10)
-#define CALL_TIMEOUT_MS 2000
 /* For this long after its startup, a member waits for a restored peer to start too. */
 #define WAIT_ELECTIONS 5
 /* The pause between two rounds doubles while the member has a leader and nothing is found. */
@@ -133,7 +132,7 @@ static void on_compared(struct peers_call *call, int err, unsigned status,
     others->n_calls--;
     if (engine_ends(others->members->engine))
         return;
-    peer->status = err == 0 ? status : 0;
+    peer->status = err == 0 && status != COMPARE_TOO_CLOSE ? status : 0;
     if (peer->status == COMPARE_RESTORED &&
         others->members->config->follows_restores)
         note_restored_peer(others, body);
@@ -225,7 +224,7 @@ static void start_poll_round(struct other_clusters *others,
                                 .content_type = "application/json",
                                 .body = bytes_of_string(others->request),
                                 .response_max = RESPONSE_MAX,
-                                .timeout_ms = CALL_TIMEOUT_MS,
+                                .timeout_ms = COMPARE_TIMEOUT_MS,
                                 .done = on_compared};
         peers_call(members->remote.peers, &peer->call);
     }
@@ -254,6 +253,22 @@ static void check_own_restore(struct other_clusters *others, uint64_t now_ns)
                  LOG_U64("started-members", started), LOG_U64("members", n));
 }
 
+static void set_wait_end(struct other_clusters *others)
+{
+    others->wait_ends_ns =
+        clock_mono_ns() +
+        (WAIT_ELECTIONS * others->members->config->election_ms * NS_PER_MS);
+}
+
+void other_clusters_prolong_wait(struct other_clusters *others)
+{
+    if (others->wait_ends_ns == 0)
+        return;
+    set_wait_end(others);
+    if (log_rate_is_due(&others->restore_log_ns, clock_mono_ns(), LOG_EVERY_NS))
+        log_info("waiting for a restored peer to open its store");
+}
+
 void other_clusters_open(struct other_clusters *others)
 {
     const struct node_config *config = others->members->config;
@@ -265,8 +280,7 @@ void other_clusters_open(struct other_clusters *others)
         NULL, 0);
     if (!config->follows_restores)
         return;
-    others->wait_ends_ns =
-        clock_mono_ns() + (WAIT_ELECTIONS * config->election_ms * NS_PER_MS);
+    set_wait_end(others);
     standing_note_awaits_peers(others->members->standing, true);
 }
 

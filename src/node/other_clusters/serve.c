@@ -99,6 +99,8 @@ static void respond_to_view(struct other_clusters *others,
             ? metric_value(others->separate_peers) == 0
             : caller->identity.restored_ms != 0 && own.has_leader)
         others->due_ns = MIN(others->due_ns, clock_mono_ns() + NS_PER_S);
+    if (facts.names_caller && compare_announces_restore(&own, caller))
+        other_clusters_prolong_wait(others);
     if (result == COMPARE_OUTDATED)
         abandon_restore(others->members, urls[0]);
     if (result == COMPARE_RESTORED)

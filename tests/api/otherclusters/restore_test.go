@@ -139,3 +139,16 @@ func TestFollowingARestoreSurvivesCrashes(t *testing.T) {
 		t.Fatalf("the member has kept the stores %q, want one", found)
 	}
 }
+
+// A large store can take longer to open than the others would wait for a silent peer.
+func TestTheOthersWaitForASlowRestoredMember(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	restored := s.Members[0]
+	s.restore(restored)
+	restored.SetEnv("LD_PRELOAD="+harness.FaultLibrary(t), "FAULTIO_MATCH=data.mdb", "FAULTIO_OP=open",
+		"FAULTIO_NTH=1", "FAULTIO_DELAY_MS=9000")
+	s.launch(s.Members...)
+	s.Members[1].AwaitLog(t, "waiting for a restored peer")
+	s.requireKeys("kept", s.Members...)
+}

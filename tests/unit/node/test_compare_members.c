@@ -52,6 +52,10 @@ static void only_data_from_before_the_restore_is_given_up(void **state)
     assert_int_equal(compare(own, old_view(3, RESTORE_AGE_MS + 1), unstarted),
                      COMPARE_RESTORED);
     assert_int_equal(compare(own, old_view(3, RESTORE_AGE_MS), unstarted),
+                     COMPARE_TOO_CLOSE);
+    assert_int_equal(compare(own,
+                             old_view(3, RESTORE_AGE_MS - COMPARE_TIMEOUT_MS),
+                             unstarted),
                      COMPARE_OUTDATED);
     assert_int_equal(compare(own, old_view(3, 0), unstarted), COMPARE_OUTDATED);
 }
