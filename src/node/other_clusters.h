@@ -38,7 +38,10 @@ struct other_clusters {
     struct named_peer *peers;
     size_t n_peers;
     size_t n_calls;
-    char *request;
+
+    /* The latest caller of a separate cluster that this member does not name, and so does not ask. */
+    char *unnamed_url;
+    uint64_t unnamed_ends_ns;
 
     uint64_t due_ns;
     uint64_t pause_ns;

@@ -86,8 +86,9 @@ enum comparison compare_members(const struct member_view *own,
             return may_seem_later(own, caller, facts) ? COMPARE_TOO_CLOSE
                                                       : COMPARE_OUTDATED;
     }
-    if (facts->names_caller && own->has_leader && caller->has_leader &&
-        is_other_cluster(own, caller))
+    /* The URL in a forgotten --initial-cluster may have passed to an unrelated cluster. */
+    if ((facts->names_caller || caller->lists_recipient) && own->has_leader &&
+        caller->has_leader && is_other_cluster(own, caller))
         return COMPARE_SEPARATE;
     return own->follows_restores && own->idle_ms > 0 ? COMPARE_IDLE
                                                      : COMPARE_UNREMARKABLE;

@@ -36,6 +36,8 @@ struct member_view {
     bool has_leader;
     bool has_empty_log;
     bool follows_restores;
+    bool
+        lists_recipient; /* its membership has the URL to which it sends this view */
 };
 
 /* What the responder knows besides the two views. */

@@ -22,6 +22,7 @@
 struct named_peer {
     struct other_clusters *others;
     char *url;
+    char *request;
     struct peers_call call;
     unsigned status; /* 0: no response */
 };
@@ -43,6 +44,10 @@ static void report_separate_peers(struct other_clusters *others)
         if (others->peers[i].status == COMPARE_SEPARATE)
             buf_printf(&urls, "%s%s", count++ > 0 ? "," : "",
                        others->peers[i].url);
+    if (count == 0 && clock_mono_ns() < others->unnamed_ends_ns) {
+        buf_printf(&urls, "%s", others->unnamed_url);
+        count++;
+    }
     buf_append(&urls, "", 1);
     metric_set(others->separate_peers, (double)count);
     if (count > 0 && log_rate_is_due(&others->separate_log_ns, clock_mono_ns(),
@@ -65,12 +70,12 @@ static void report_separate_peers(struct other_clusters *others)
 /* Also frees a round that the shutdown has cut short. */
 static void free_round(struct other_clusters *others)
 {
-    for (size_t i = 0; i < others->n_peers; i++)
+    for (size_t i = 0; i < others->n_peers; i++) {
         free(others->peers[i].url);
+        free(others->peers[i].request);
+    }
     free(others->peers);
-    free(others->request);
     others->peers = NULL;
-    others->request = NULL;
     others->n_peers = 0;
 }
 
@@ -132,7 +137,8 @@ static void on_compared(struct peers_call *call, int err, unsigned status,
     others->n_calls--;
     if (engine_ends(others->members->engine))
         return;
-    peer->status = err == 0 && status != COMPARE_TOO_CLOSE ? status : 0;
+    /* A proxy responds with 502 to 504 for a member that is down. */
+    peer->status = err == 0 && status < 500 ? status : 0;
     if (peer->status == COMPARE_RESTORED &&
         others->members->config->follows_restores)
         note_restored_peer(others, body);
@@ -207,25 +213,25 @@ static void choose_named_peers(struct other_clusters *others)
 }
 
 static void start_poll_round(struct other_clusters *others,
-                             const struct member_view *own)
+                             struct member_view own)
 {
     const struct members *members = others->members;
 
     choose_named_peers(others);
-    others->request = member_view_format(own, members->config->peer_urls);
     others->n_calls = others->n_peers;
     for (size_t i = 0; i < others->n_peers; i++) {
         struct named_peer *peer = &others->peers[i];
 
-        peer->call =
-            (struct peers_call){.url = peer->url,
-                                .method = "GET",
-                                .path = COMPARE_PATH,
-                                .content_type = "application/json",
-                                .body = bytes_of_string(others->request),
-                                .response_max = RESPONSE_MAX,
-                                .timeout_ms = COMPARE_TIMEOUT_MS,
-                                .done = on_compared};
+        own.lists_recipient = is_listed_port(members, peer->url);
+        peer->request = member_view_format(&own, members->config->peer_urls);
+        peer->call = (struct peers_call){.url = peer->url,
+                                         .method = "GET",
+                                         .path = COMPARE_PATH,
+                                         .content_type = "application/json",
+                                         .body = bytes_of_string(peer->request),
+                                         .response_max = RESPONSE_MAX,
+                                         .timeout_ms = COMPARE_TIMEOUT_MS,
+                                         .done = on_compared};
         peers_call(members->remote.peers, &peer->call);
     }
     if (others->n_calls == 0)
@@ -297,11 +303,12 @@ void other_clusters_check(struct other_clusters *others, uint64_t now_ns)
         end_wait_for_peers(others);
     check_own_restore(others, now_ns);
     if (others->n_calls == 0 && now_ns >= others->due_ns)
-        start_poll_round(others, &own);
+        start_poll_round(others, own);
 }
 
 void other_clusters_close(struct other_clusters *others)
 {
     free_round(others);
     cluster_list_close(&others->restored);
+    free(others->unnamed_url);
 }

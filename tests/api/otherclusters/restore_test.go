@@ -2,9 +2,12 @@ package otherclusters
 
 import (
 	"math/rand/v2"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -150,5 +153,32 @@ func TestTheOthersWaitForASlowRestoredMember(t *testing.T) {
 		"FAULTIO_NTH=1", "FAULTIO_DELAY_MS=9000")
 	s.launch(s.Members...)
 	s.Members[1].AwaitLog(t, "waiting for a restored peer")
+	s.requireKeys("kept", s.Members...)
+}
+
+// An HTTP proxy responds for a member that is down.
+func TestAProxysErrorDoesNotEndTheWait(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	restored := s.Members[0]
+	s.restore(restored)
+	listener, err := net.Listen("tcp", strings.TrimPrefix(restored.PeerURL, "http://"))
+	harness.Must(t, err)
+	var asked atomic.Int32
+	proxy := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/chorad/compare" {
+			asked.Add(1)
+		}
+		w.WriteHeader(http.StatusBadGateway)
+	})}
+	go func() { _ = proxy.Serve(listener) }()
+	for _, m := range s.Members[1:] {
+		m.AddArgs("--election-timeout=5000")
+	}
+	s.launch(s.Members[1:]...)
+	// A member that has stopped waiting asks only once a second, so it has a leader by then.
+	harness.Await(t, "repeated requests", func() bool { return asked.Load() >= 40 })
+	harness.Must(t, proxy.Close())
+	s.launch(restored)
 	s.requireKeys("kept", s.Members...)
 }

@@ -71,3 +71,20 @@ func TestARestoreEndsSeparateClusters(t *testing.T) {
 	s.launch(s.Members...)
 	s.requireKeys("kept", s.Members...)
 }
+
+// Only the others' member lists connect the two clusters, as after a cluster has grown from one member.
+func TestAListedMemberOfAnotherClusterIsReported(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	alone := s.Members[0]
+	s.restoreAlone(alone)
+	alone.Cluster = alone.Name + "=" + alone.PeerURL
+	s.launch(s.Members...)
+	for _, m := range s.Members {
+		m.AwaitLog(t, separateError)
+	}
+	for _, m := range s.Members[1:] {
+		m.Kill()
+	}
+	harness.Await(t, "the gauge to return to 0", func() bool { return hasMetric(alone, "chorad_separate_peers 0") })
+}
