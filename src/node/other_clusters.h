@@ -54,8 +54,6 @@ struct other_clusters {
 
 /* Call it once the transport is open. */
 void other_clusters_open(struct other_clusters *others);
-/* A restored peer is starting. Has no effect once the wait for the peers has ended. */
-void other_clusters_prolong_wait(struct other_clusters *others);
 /* Call it on every tick. */
 void other_clusters_check(struct other_clusters *others, uint64_t now_ns);
 /* Call it after the transport has closed. */

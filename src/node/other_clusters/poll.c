@@ -1,5 +1,5 @@
 /* Sends this member's description to the named peers, in rounds, and acts on the responses. */
-#include "node/other_clusters.h"
+#include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
@@ -12,60 +12,11 @@
 
 #define NAMED_PEERS_MAX 64
 #define RESPONSE_MAX ((size_t)64 << 10)
-/* For this long after its startup, a member waits for a restored peer to start too. */
-#define WAIT_ELECTIONS 5
 /* The pause between two rounds doubles while the member has a leader and nothing is found. */
 #define PAUSE_MIN_NS NS_PER_S
 #define PAUSE_MAX_NS NS_PER_MIN
-#define LOG_EVERY_NS (10 * NS_PER_S)
-
-struct named_peer {
-    struct other_clusters *others;
-    char *url;
-    char *request;
-    struct peers_call call;
-    unsigned status; /* 0: no response */
-};
-
-static void end_wait_for_peers(struct other_clusters *others)
-{
-    others->wait_ends_ns = 0;
-    standing_note_awaits_peers(others->members->standing, false);
-}
 
 /* ---- the responses ---- */
-
-static void report_separate_peers(struct other_clusters *others)
-{
-    struct buf urls = {0};
-    size_t count = 0;
-
-    for (size_t i = 0; i < others->n_peers; i++)
-        if (others->peers[i].status == COMPARE_SEPARATE)
-            buf_printf(&urls, "%s%s", count++ > 0 ? "," : "",
-                       others->peers[i].url);
-    if (count == 0 && clock_mono_ns() < others->unnamed_ends_ns) {
-        buf_printf(&urls, "%s", others->unnamed_url);
-        count++;
-    }
-    buf_append(&urls, "", 1);
-    metric_set(others->separate_peers, (double)count);
-    if (count > 0 && log_rate_is_due(&others->separate_log_ns, clock_mono_ns(),
-                                     LOG_EVERY_NS))
-        log_error(
-            "separate clusters are running",
-            LOG_STR("peer-urls", (const char *)urls.data),
-            LOG_STR("reason",
-                    "these peers belong to another cluster, although "
-                    "their settings or member lists name this member; "
-                    "each cluster accepts writes that the other lacks"),
-            LOG_STR("remedy",
-                    "stop the clients, save a snapshot of each cluster, "
-                    "and restore all members from the one that you want "
-                    "to keep. If the clusters are meant to be separate, "
-                    "remove each other's members from --initial-cluster"));
-    buf_close(&urls);
-}
 
 /* Also frees a round that the shutdown has cut short. */
 static void free_round(struct other_clusters *others)
@@ -89,43 +40,12 @@ static uint64_t choose_pause_ns(const struct other_clusters *others)
     return MIN(MAX(2 * others->pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
 }
 
-/* Returns whether the responses of this round make it useless to wait for a restored peer. */
-static bool may_end_wait(const struct other_clusters *others)
-{
-    bool have_all_responded = true;
-    bool would_all_follow = true;
-
-    for (size_t i = 0; i < others->n_peers; i++) {
-        unsigned status = others->peers[i].status;
-
-        have_all_responded &= status != 0;
-        would_all_follow &= status == 0 || status == COMPARE_IDLE;
-    }
-    /* A sole voter's election would come before the round's other responses. */
-    if (others->n_calls > 0 && engine_is_sole_voter(others->members->engine))
-        return false;
-    return others->restored.n == 0 && (have_all_responded || !would_all_follow);
-}
-
 static void end_poll_round(struct other_clusters *others)
 {
-    if (may_end_wait(others))
-        end_wait_for_peers(others);
-    report_separate_peers(others);
+    others_report_separate(others);
     others->pause_ns = choose_pause_ns(others);
     others->due_ns = clock_mono_ns() + others->pause_ns;
     free_round(others);
-}
-
-static void note_restored_peer(struct other_clusters *others, struct bytes body)
-{
-    if (others->restored.n > 0 ||
-        other_clusters_own_view(others).idle_ms == 0 ||
-        cluster_list_read(body, &others->restored) < 0)
-        return;
-    /* The member must not help to elect a leader before it restarts. */
-    standing_note_awaits_peers(others->members->standing,
-                               others->restored.n > 0);
 }
 
 static void on_compared(struct peers_call *call, int err, unsigned status,
@@ -141,11 +61,10 @@ static void on_compared(struct peers_call *call, int err, unsigned status,
     peer->status = err == 0 && status < 500 ? status : 0;
     if (peer->status == COMPARE_RESTORED &&
         others->members->config->follows_restores)
-        note_restored_peer(others, body);
+        others_note_restored_peer(others, body);
+    others_weigh_responses(others);
     if (others->n_calls == 0)
         end_poll_round(others);
-    else if (may_end_wait(others))
-        end_wait_for_peers(others);
 }
 
 /* ---- the requests ---- */
@@ -234,8 +153,10 @@ static void start_poll_round(struct other_clusters *others,
                                          .done = on_compared};
         peers_call(members->remote.peers, &peer->call);
     }
-    if (others->n_calls == 0)
-        end_poll_round(others);
+    if (others->n_calls > 0)
+        return;
+    others_weigh_responses(others);
+    end_poll_round(others);
 }
 
 /* ---- this member's own restore ---- */
@@ -259,35 +180,14 @@ static void check_own_restore(struct other_clusters *others, uint64_t now_ns)
                  LOG_U64("started-members", started), LOG_U64("members", n));
 }
 
-static void set_wait_end(struct other_clusters *others)
-{
-    others->wait_ends_ns =
-        clock_mono_ns() +
-        (WAIT_ELECTIONS * others->members->config->election_ms * NS_PER_MS);
-}
-
-void other_clusters_prolong_wait(struct other_clusters *others)
-{
-    if (others->wait_ends_ns == 0)
-        return;
-    set_wait_end(others);
-    if (log_rate_is_due(&others->restore_log_ns, clock_mono_ns(), LOG_EVERY_NS))
-        log_info("waiting for a restored peer to open its store");
-}
-
 void other_clusters_open(struct other_clusters *others)
 {
-    const struct node_config *config = others->members->config;
-
     others->separate_peers = metric_gauge(
         "chorad_separate_peers",
-        "The number of peers that this member names and that serve as another "
-        "cluster.",
+        "The number of this member's peers that serve as a separate cluster.",
         NULL, 0);
-    if (!config->follows_restores)
-        return;
-    set_wait_end(others);
-    standing_note_awaits_peers(others->members->standing, true);
+    if (others->members->config->follows_restores)
+        others_begin_wait(others);
 }
 
 void other_clusters_check(struct other_clusters *others, uint64_t now_ns)
@@ -296,11 +196,7 @@ void other_clusters_check(struct other_clusters *others, uint64_t now_ns)
 
     if (engine_ends(others->members->engine))
         return;
-    if (others->had_leader)
-        cluster_list_close(&others->restored);
-    if (others->restored.n == 0 &&
-        (others->had_leader || now_ns >= others->wait_ends_ns))
-        end_wait_for_peers(others);
+    others_check_wait(others, now_ns);
     check_own_restore(others, now_ns);
     if (others->n_calls == 0 && now_ns >= others->due_ns)
         start_poll_round(others, own);

@@ -1,5 +1,5 @@
 /* Responds to a member that has sent its description. */
-#include "node/other_clusters.h"
+#include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
@@ -10,8 +10,6 @@
 #include <sys/param.h>
 
 #define REQUEST_MAX ((size_t)64 << 10)
-/* A caller that has found a separate cluster asks again every few seconds. */
-#define UNNAMED_LIFETIME_NS (10 * NS_PER_S)
 
 struct member_view other_clusters_own_view(struct other_clusters *others)
 {
@@ -88,13 +86,6 @@ static void respond_with_members(const struct members *members,
     free(list);
 }
 
-static void note_unnamed_caller(struct other_clusters *others, const char *url)
-{
-    free(others->unnamed_url);
-    others->unnamed_url = mem_printf("%.256s", url);
-    others->unnamed_ends_ns = clock_mono_ns() + UNNAMED_LIFETIME_NS;
-}
-
 static void respond_to_view(struct other_clusters *others,
                             struct peers_request *request,
                             const struct member_view *caller, char *const *urls)
@@ -109,9 +100,9 @@ static void respond_to_view(struct other_clusters *others,
             : caller->identity.restored_ms != 0 && own.has_leader)
         others->due_ns = MIN(others->due_ns, clock_mono_ns() + NS_PER_S);
     if (result == COMPARE_SEPARATE && !facts.names_caller)
-        note_unnamed_caller(others, urls[0]);
+        others_note_unnamed_caller(others, urls[0]);
     if (facts.names_caller && compare_announces_restore(&own, caller))
-        other_clusters_prolong_wait(others);
+        others_prolong_wait(others);
     if (result == COMPARE_OUTDATED)
         abandon_restore(others->members, urls[0]);
     if (result == COMPARE_RESTORED)
