@@ -131,6 +131,7 @@ struct options {
     uint64_t bump_revision;
     bool only_deletes;
     bool skip_hash_check;
+    bool drop_unlisted_members;
     bool mark_compacted;
     bool progress;
     bool confirm;

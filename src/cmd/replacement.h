@@ -54,6 +54,8 @@ void replaced_read_identity(const char *data_dir, const char *wal_dir,
 uint64_t replaced_read_revision(const char *data_dir);
 /* Adds the store's revocations and users. */
 void replaced_read_access(const char *data_dir, struct restore_later *later);
+/* Reads the store's members, which the caller closes. There are none if it cannot be read. */
+void replaced_read_members(const char *data_dir, struct cluster_list *out);
 /* For struct data_old_move. */
 bool replaced_is_wal_of_store(const char *wal_dir, const char *old_data);
 /* Prints where data_old_move_aside has put the data. */

@@ -3,12 +3,12 @@
 #define CHORAD_CMD_RESTORE_H
 
 #include "chorad/base/env_file.h"
+#include "chorad/cluster.h"
 #include "cmd/offline.h"
 
 #include <stdio.h>
 
 struct auth;
-struct cluster_list;
 struct json_object;
 
 /* What hosts and backups know about access after the restored point. Zeroed memory is empty. */
@@ -38,6 +38,7 @@ struct restore_edits {
     /* As in identity.h. If it is set, no other member is restored. */
     uint64_t restored_ms;
     const struct cluster_list *members; /* input: those of the new cluster */
+    struct cluster_list source_members; /* input for a hook */
     struct restore_later *later; /* NULL: the source knows nothing later */
 };
 
@@ -97,6 +98,10 @@ struct restore_source {
 /* Finds the revision of the newest record. It is 0 if there is none. */
 int restore_newest_revision(struct store *store, int64_t *out,
                             struct errmsg *msg);
+
+/* Copies the store's members into *out, which the caller closes. */
+int restore_read_members(struct store *store, struct cluster_list *out,
+                         struct errmsg *msg);
 
 /* ---- access ---- */
 

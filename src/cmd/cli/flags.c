@@ -39,6 +39,10 @@ const struct flag_info tool_flags[] = {
     {F_MEMBER, "initial-advertise-peer-urls", 0, FLAG_IS_TEXT,
      AT(initial_advertise_peer_urls), "URL,...", DEFAULT_PEER_URL,
      "Peer URLs of this member."},
+    {F_MEMBER, "drop-unlisted-members", 0, FLAG_IS_BOOL,
+     AT(drop_unlisted_members), NULL, NULL,
+     "In a restore that replaces the cluster, accept that the member's old\n"
+     "data lists members that its settings do not. They must be stopped."},
     {F_RESTORE, "skip-hash-check", 0, FLAG_IS_BOOL, AT(skip_hash_check), NULL,
      NULL,
      "Accept a file whose trailing checksum is missing or wrong, such as a\n"

@@ -201,6 +201,23 @@ static int clear_alarms(const struct restore *r, struct store *store)
                    : 0;
 }
 
+int restore_read_members(struct store *store, struct cluster_list *out,
+                         struct errmsg *msg)
+{
+    const struct cluster_member *members;
+    struct cluster *cluster;
+    int err = cluster_open(store, &cluster, msg);
+
+    if (err < 0)
+        return err;
+    members = cluster_members(cluster, &out->n);
+    out->members = mem_zalloc((out->n + 1) * sizeof(*members));
+    for (size_t i = 0; i < out->n; i++)
+        out->members[i] = cluster_member_copy(&members[i]);
+    cluster_close(cluster);
+    return 0;
+}
+
 /* Saves all members as voters, because a new cluster has no learners. */
 static int save_voters(const struct restore *r, struct store *store)
 {
@@ -225,8 +242,10 @@ static int edit_access(struct restore *r, struct store *store)
 static int edit_store(struct restore *r, struct store *store)
 {
     const struct restore_hook *hook = r->request->hook;
-    int err = save_voters(r, store);
+    int err = restore_read_members(store, &r->edits.source_members, r->msg);
 
+    if (err == 0)
+        err = save_voters(r, store);
     if (err == 0)
         err = put_new_members(r, store);
     if (err == 0)
@@ -474,6 +493,7 @@ static void close_restore(struct restore *r)
     for (size_t i = 0; i < r->n; i++)
         cluster_member_close(&r->members[i]);
     free(r->members);
+    cluster_list_close(&r->edits.source_members);
     free(r->ids);
     free(r->data_dir);
     config_close(&r->config);

@@ -205,9 +205,14 @@ static struct restore_job restore_job_of(const struct options *options,
 static int run_restore_job(struct restore_job *job)
 {
     struct errmsg msg = {""};
-    int err = job->member != NULL ? restore_with_settings(job, &msg)
-                                  : restore_one(job, &msg);
+    int err;
 
+    if (job->options.drop_unlisted_members && !replaces_cluster(job))
+        return tool_misuse(
+            "--drop-unlisted-members has no use here: only the restore for a "
+            "member with --auto-rejoin replaces the cluster");
+    err = job->member != NULL ? restore_with_settings(job, &msg)
+                              : restore_one(job, &msg);
     return err < 0 ? tool_fail(&msg) : EXIT_OK;
 }
 

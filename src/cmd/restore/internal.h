@@ -2,6 +2,7 @@
 #ifndef CHORAD_CMD_RESTORE_INTERNAL_H
 #define CHORAD_CMD_RESTORE_INTERNAL_H
 
+#include "chorad/cluster.h"
 #include "cmd/member_settings.h"
 #include "cmd/replacement.h"
 
@@ -19,10 +20,38 @@ struct restore_job {
 /* Replaces the member's data with restored data that the other members will take over. */
 int restore_whole_cluster(const struct restore_job *job, struct errmsg *msg);
 
+/* ---- unlisted.c ---- */
+
+/* Both add to `unlisted` the members that the settings lack, and print them. */
+
+/* Reads the member's old store, which must not be locked. ERR_INVALID if it has such members,
+ * unless --drop-unlisted-members is given. */
+int restore_check_old_members(const struct restore_job *job,
+                              struct cluster_list *unlisted,
+                              struct errmsg *msg);
+/* Ignores a source that lacks the member's own peer URL, because that is another cluster's. */
+void restore_note_source_members(const struct restore_job *job,
+                                 struct cluster_list *source,
+                                 struct cluster_list *unlisted);
+
+/* ---- probe.c ---- */
+
+enum peer_state {
+    PEER_STOPPED, /* no connection, or a proxy's status 502 to 504 */
+    PEER_CLOSES,  /* without a byte, as a TCP proxy does for a stopped member */
+    PEER_SILENT,  /* until the timeout, as a frozen or starting member is */
+    PEER_RESPONDS,
+};
+
+/* Blocks for a few seconds at most. */
+int restore_probe_peer(const struct url *url, enum peer_state *out,
+                       struct errmsg *msg);
+
 /* ---- stopped.c ---- */
 
-/* ERR_BUSY if a peer URL of the member's --initial-cluster accepts a connection. */
+/* ERR_BUSY if a member may be running at a peer URL of --initial-cluster or of `unlisted`. */
 int restore_check_peers_stopped(const struct member_settings *member,
+                                const struct cluster_list *unlisted,
                                 struct errmsg *msg);
 /* Keeps the member from opening its store until *fd is closed, which is -1 without a store.
  * ERR_BUSY if it is running. */

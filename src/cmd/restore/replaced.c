@@ -93,6 +93,20 @@ void replaced_read_access(const char *data_dir, struct restore_later *later)
     log_set_level(LOG_ERROR);
 }
 
+void replaced_read_members(const char *data_dir, struct cluster_list *out)
+{
+    const struct options at = {.data_dir = data_dir};
+    struct errmsg ignored = {""};
+    struct place place;
+
+    *out = (struct cluster_list){0};
+    log_set_level(LOG_FATAL);
+    if (place_open_existing(&place, &at, &ignored) == 0)
+        (void)restore_read_members(place.store, out, &ignored);
+    place_close(&place);
+    log_set_level(LOG_ERROR);
+}
+
 /* Old data that an operator has moved back meets a later cluster's WAL in --wal-dir. */
 bool replaced_is_wal_of_store(const char *wal_dir, const char *old_data)
 {

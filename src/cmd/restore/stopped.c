@@ -1,11 +1,14 @@
 /* Checks that no member runs while a restore replaces their cluster. */
 #include "internal.h"
 
-#include "chorad/managed.h"
+#include "chorad/base/url_compare.h"
 
-#include <sys/socket.h>
-#include <sys/un.h>
-#include <unistd.h>
+static const char *stop_hint(const struct member_settings *member)
+{
+    return member->platform == MEMBER_IN_CONTAINER
+               ? " (\"docker compose stop\")"
+               : "";
+}
 
 static int refuse_running(const struct member_settings *member,
                           const char *name, const char *place,
@@ -16,43 +19,66 @@ static int refuse_running(const struct member_settings *member,
         "the member %s is running at %s, so nothing was changed. "
         "This restore replaces the whole cluster: stop all members%s, "
         "and run it again. To restore a separate copy, pass another --data-dir",
-        name, place,
-        member->platform == MEMBER_IN_CONTAINER ? " (\"docker compose stop\")"
-                                                : "");
+        name, place, stop_hint(member));
 }
 
-static bool accepts_connection(const struct url *url)
+static int check_url_stopped(const struct member_settings *member,
+                             const char *name, const struct url *url,
+                             struct errmsg *msg)
 {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    bool accepts;
-    int fd;
+    enum peer_state state;
+    int err = restore_probe_peer(url, &state, msg);
 
-    if (url_is_unix(url)) {
-        (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s",
-                       url->host);
-        fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-        accepts = fd >= 0 && connect(fd, (const struct sockaddr *)&address,
-                                     sizeof(address)) == 0;
-    } else {
-        accepts = managed_dial(url->host, url->port, &fd, NULL) == 0;
+    if (err < 0 || state == PEER_STOPPED || state == PEER_CLOSES)
+        return err;
+    if (state == PEER_SILENT)
+        (void)err_set(
+            msg, ERR_BUSY,
+            "the member %s may be running at %s, which accepts connections but "
+            "does not respond, so nothing was changed. This restore replaces "
+            "the whole cluster: stop all members%s, and run it again",
+            name, url->text, stop_hint(member));
+    else
+        (void)refuse_running(member, name, url->text, msg);
+    return err_set(msg, ERR_BUSY,
+                   "%.420s. If that URL leads to a proxy for a stopped member, "
+                   "stop the proxy too",
+                   msg->text);
+}
+
+static int check_unlisted_stopped(const struct member_settings *member,
+                                  const struct cluster_member *peer,
+                                  struct errmsg *msg)
+{
+    int err = 0;
+
+    for (char **text = peer->peer_urls; *text != NULL && err == 0; text++) {
+        struct url url;
+
+        if (url_parse_loosely(&url, *text) < 0)
+            continue;
+        err = check_url_stopped(member, peer->name, &url, msg);
+        url_close(&url);
     }
-    if (fd >= 0)
-        (void)close(fd);
-    return accepts;
+    return err;
 }
 
 int restore_check_peers_stopped(const struct member_settings *member,
+                                const struct cluster_list *unlisted,
                                 struct errmsg *msg)
 {
+    int err = 0;
+
     for (size_t i = 0; i < member->config.n_members; i++) {
         const struct config_member *peer = &member->config.members[i];
 
-        for (size_t j = 0; j < peer->peer_urls.n; j++)
-            if (accepts_connection(&peer->peer_urls.items[j]))
-                return refuse_running(member, peer->name,
-                                      peer->peer_urls.items[j].text, msg);
+        for (size_t j = 0; j < peer->peer_urls.n && err == 0; j++)
+            err = check_url_stopped(member, peer->name,
+                                    &peer->peer_urls.items[j], msg);
     }
-    return 0;
+    for (size_t i = 0; i < unlisted->n && err == 0; i++)
+        err = check_unlisted_stopped(member, &unlisted->members[i], msg);
+    return err;
 }
 
 /* In a second container of the same service, the member's host name leads to that container, so

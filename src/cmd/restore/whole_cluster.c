@@ -31,6 +31,7 @@ struct whole_restore {
     struct data_path new_data;
     struct data_path new_wal;      /* only with a separate WAL directory */
     struct data_old_name old_name; /* empty until the old data begins to move */
+    struct cluster_list unlisted;  /* old members that the settings lack */
     int store_lock;
     struct errmsg *msg;
 };
@@ -86,7 +87,7 @@ static void unlock_old_store(struct whole_restore *w)
 
 static int require_all_stopped(struct whole_restore *w)
 {
-    int err = restore_check_peers_stopped(w->job->member, w->msg);
+    int err = restore_check_peers_stopped(w->job->member, &w->unlisted, w->msg);
 
     unlock_old_store(w);
     return err < 0
@@ -99,11 +100,12 @@ static int require_all_stopped(struct whole_restore *w)
 static int edit_for_peers(void *arg, struct store *store,
                           struct restore_edits *edits, struct errmsg *msg)
 {
+    struct whole_restore *w = arg;
     const struct restore_later *later = edits->later;
     bool has_access = later->auth_revision > 0 || later->records.len > 0 ||
                       later->unchecked.len > 0;
 
-    (void)arg;
+    restore_note_source_members(w->job, &edits->source_members, &w->unlisted);
     edits->restored_ms = clock_wall_ns() / NS_PER_MS;
     restore_warn_of_access(store, has_access ? later : NULL);
     return restore_keep_later(store, edits, msg);
@@ -149,6 +151,8 @@ static int build_and_install(struct whole_restore *w)
     int err = settle_layout(w);
 
     unlock_old_store(w);
+    if (err == 0)
+        err = restore_check_old_members(w->job, &w->unlisted, w->msg);
     if (err == 0) {
         hook.history = read_old_member(w);
         err = restore_lock_old_store(w->job->member, &w->store_lock, w->msg);
@@ -175,12 +179,20 @@ static void print_way_back(const struct whole_restore *w)
 {
     struct data_path old = data_path(w->move.data_dir, w->old_name.text);
     char *word = quote_shell_text(bytes_of_string(old.text));
+    bool has_store = store_is_file(data_path(old.text, DATA_STORE_FILE).text);
 
-    if (store_is_file(data_path(old.text, DATA_STORE_FILE).text))
+    if (has_store)
         (void)fprintf(w->job->out,
                       "To return to it, restore again with: chorad snapshot "
                       "restore %s --skip-hash-check\n",
                       word);
+    if (has_store && w->job->member->config.n_members > 1)
+        (void)fputs(
+            "That loses any writes that only other members had received. To "
+            "keep them, run \"chorad recover inspect --data-dir DIR\" on the "
+            "old data of each member, and restore on the one with the highest "
+            "last_term, then last_index.\n",
+            w->job->out);
     free(word);
 }
 
@@ -270,6 +282,7 @@ int restore_whole_cluster(const struct restore_job *job, struct errmsg *msg)
     if (err == 0 && request->report != NULL)
         correct_report(&w, request->report);
     restore_later_close(&w.next.later);
+    cluster_list_close(&w.unlisted);
     unlock_old_store(&w);
     if (dir_lock >= 0)
         (void)close(dir_lock);

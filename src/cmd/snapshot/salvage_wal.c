@@ -64,16 +64,17 @@ static int salvage_readable(struct wal_salvage *w, uint64_t last)
     return err;
 }
 
-/* Applies the entry if it is known to be committed. The WAL's commit index can
- * lag, but if this member is the only voter, all of its entries are
- * committed. */
-static int salvage_committed(void *arg, const struct raft_entry *entry,
-                             struct errmsg *msg)
+/* The WAL's commit index can lag, so an entry after it may have been acknowledged. A restore with a
+ * hook is the new cluster's only source, and keeps all entries, as a recovery does. Any other
+ * keeps those that are known to be committed, which are all if this member is the only voter. */
+static int salvage_if_kept(void *arg, const struct raft_entry *entry,
+                           struct errmsg *msg)
 {
     struct wal_salvage *w = arg;
 
     (void)msg;
-    if (w->s->has_other_voters && entry->index > w->commit)
+    if (w->s->request->hook == NULL && w->s->has_other_voters &&
+        entry->index > w->commit)
         return 0;
     return salvage_entry(w, entry);
 }
@@ -82,7 +83,7 @@ static int salvage_contents(struct wal_salvage *w,
                             const struct wal_contents *log)
 {
     const struct wal_visit visit = {
-        .after = w->s->index, .entry = salvage_committed, .arg = w};
+        .after = w->s->index, .entry = salvage_if_kept, .arg = w};
 
     w->commit = log->hard_state.commit;
     return wal_contents_visit(log, &visit, w->msg);
