@@ -16,7 +16,10 @@
  *
  *   - every named peer has responded;
  *   - a few election timeouts have passed in which no restored peer has announced its startup;
- *   - the member has a leader, or a peer would not follow a restore anyway. */
+ *   - the member has a leader, or a peer would not follow a restore anyway.
+ *
+ * A restored member waits in the same way before it tells any peer to join it, because one of
+ * them may have newer writes. */
 #ifndef CHORAD_NODE_OTHER_CLUSTERS_H
 #define CHORAD_NODE_OTHER_CLUSTERS_H
 

@@ -38,7 +38,8 @@ static void fuzz_view(struct bytes request)
 {
     const struct member_view own = {
         .identity = {.origin = 7, .restored_ms = 1000}, .idle_ms = 1};
-    const struct compare_facts facts = {true, 2, 2000};
+    const struct compare_facts facts = {
+        .names_caller = true, .unstarted_id = 2, .now_ms = 2000};
     struct member_view first;
     struct member_view second;
     char *text;

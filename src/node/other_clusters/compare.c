@@ -65,6 +65,16 @@ static bool may_seem_later(const struct member_view *own,
                compare_age_ms(own->identity.restored_ms, facts->now_ms);
 }
 
+/* The request's delay can only make the restore seem later, and so keep it in force. */
+static bool outdates_restore(const struct member_view *own,
+                             const struct member_view *caller)
+{
+    return is_unused_restore(caller) && !is_unused_restore(own) &&
+           !own->has_empty_log &&
+           own->identity.origin != caller->identity.origin &&
+           own->idle_ms < caller->idle_ms;
+}
+
 bool compare_announces_restore(const struct member_view *own,
                                const struct member_view *caller)
 {
@@ -81,11 +91,13 @@ enum comparison compare_members(const struct member_view *own,
         bool precedes = precedes_restore(own, caller, facts);
 
         if (precedes && caller->follows_restores)
-            return COMPARE_RESTORED;
+            return facts->awaits_peers ? COMPARE_TOO_EARLY : COMPARE_RESTORED;
         if (!precedes && is_unused_restore(own) && !is_unused_restore(caller))
             return may_seem_later(own, caller, facts) ? COMPARE_TOO_CLOSE
                                                       : COMPARE_OUTDATED;
     }
+    if (facts->names_caller && outdates_restore(own, caller))
+        return COMPARE_CALLER_OUTDATED;
     /* The URL in a forgotten --initial-cluster may have passed to an unrelated cluster. */
     if ((facts->names_caller || caller->lists_recipient) && own->has_leader &&
         caller->has_leader && is_other_cluster(own, caller))

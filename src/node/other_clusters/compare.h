@@ -24,6 +24,10 @@ enum comparison {
     COMPARE_SEPARATE = 409,
     /* The caller has run since the responder's restore, which is therefore abandoned. */
     COMPARE_OUTDATED = 410,
+    /* The same with the two members exchanged. */
+    COMPARE_CALLER_OUTDATED = 412,
+    /* COMPARE_RESTORED must wait, because the responder is still asking its own peers. */
+    COMPARE_TOO_EARLY = 425,
     /* The request's delay may hide that the caller precedes the restore. It must ask again. */
     COMPARE_TOO_CLOSE = 503,
 };
@@ -46,7 +50,8 @@ struct compare_facts {
         names_caller; /* its settings or its membership have the caller's URL */
     /* The voter at that URL if it has never been seen in this cluster, or 0. */
     uint64_t unstarted_id;
-    uint64_t now_ms; /* on its wall clock */
+    bool awaits_peers; /* see other_clusters.h */
+    uint64_t now_ms;   /* on its wall clock */
 };
 
 enum comparison compare_members(const struct member_view *own,

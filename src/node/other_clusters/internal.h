@@ -27,6 +27,12 @@ void others_note_restored_peer(struct other_clusters *others,
 void others_weigh_responses(struct other_clusters *others);
 void others_check_wait(struct other_clusters *others, uint64_t now_ns);
 
+/* ---- own_restore.c ---- */
+
+/* The member at `url` has had a leader since this member's restore. */
+void others_abandon_restore(struct other_clusters *others, const char *url);
+void others_check_own_restore(struct other_clusters *others, uint64_t now_ns);
+
 /* ---- report.c ---- */
 
 /* A separate cluster has called from a URL that this member does not name. */

@@ -2,8 +2,6 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/log.h"
-#include "chorad/base/log_rate.h"
 #include "chorad/base/units.h"
 #include "chorad/base/url_compare.h"
 
@@ -62,6 +60,12 @@ static void on_compared(struct peers_call *call, int err, unsigned status,
     if (peer->status == COMPARE_RESTORED &&
         others->members->config->follows_restores)
         others_note_restored_peer(others, body);
+    if (peer->status == COMPARE_CALLER_OUTDATED)
+        others_abandon_restore(others, peer->url);
+    if (peer->status == COMPARE_TOO_EARLY) {
+        peer->status = 0;
+        others_prolong_wait(others);
+    }
     others_weigh_responses(others);
     if (others->n_calls == 0)
         end_poll_round(others);
@@ -159,26 +163,7 @@ static void start_poll_round(struct other_clusters *others,
     end_poll_round(others);
 }
 
-/* ---- this member's own restore ---- */
-
-static void check_own_restore(struct other_clusters *others, uint64_t now_ns)
-{
-    const struct members *members = others->members;
-    size_t n;
-    const struct cluster_member *listed =
-        cluster_members(members->domain->cluster, &n);
-    size_t started = 0;
-
-    if (n == 0 || standing_identity(members->standing)->restored_ms == 0)
-        return;
-    for (size_t i = 0; i < n; i++)
-        started += listed[i].client_urls[0] != NULL;
-    if (started == n)
-        standing_end_restore(members->standing);
-    else if (log_rate_is_due(&others->restore_log_ns, now_ns, NS_PER_MIN))
-        log_info("waiting for the other members to join the restored cluster",
-                 LOG_U64("started-members", started), LOG_U64("members", n));
-}
+/* ---- the module ---- */
 
 void other_clusters_open(struct other_clusters *others)
 {
@@ -197,7 +182,7 @@ void other_clusters_check(struct other_clusters *others, uint64_t now_ns)
     if (engine_ends(others->members->engine))
         return;
     others_check_wait(others, now_ns);
-    check_own_restore(others, now_ns);
+    others_check_own_restore(others, now_ns);
     if (others->n_calls == 0 && now_ns >= others->due_ns)
         start_poll_round(others, own);
 }

@@ -2,7 +2,6 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/log.h"
 #include "chorad/base/units.h"
 #include "chorad/base/url_compare.h"
 
@@ -40,9 +39,10 @@ static bool settings_name(const struct node_config *config, char *const *urls)
     return false;
 }
 
-static struct compare_facts gather_caller_facts(const struct members *members,
-                                                char *const *urls)
+static struct compare_facts gather_caller_facts(
+    const struct other_clusters *others, char *const *urls)
 {
+    const struct members *members = others->members;
     const struct cluster_member *listed =
         cluster_find_at(members->domain->cluster, urls);
     /* A member that has joined and then lost its data needs an ordinary rejoin. */
@@ -54,23 +54,9 @@ static struct compare_facts gather_caller_facts(const struct members *members,
     return (struct compare_facts){
         .names_caller = listed != NULL || settings_name(members->config, urls),
         .unstarted_id = is_unstarted ? listed->id : 0,
+        .awaits_peers = others->wait_ends_ns != 0,
         .now_ms = clock_wall_ns() / NS_PER_MS,
     };
-}
-
-/* If the restore stayed in force, a member that loses its data later would join it. The two
- * would then serve the restored data in place of the newer writes. */
-static void abandon_restore(const struct members *members, const char *url)
-{
-    log_error("this restore was abandoned, because another member has had a "
-              "leader since",
-              LOG_STR("peer-url", url),
-              LOG_STR("remedy",
-                      "to discard the writes of the other members, stop all "
-                      "members, restore again, and start this member before "
-                      "the others. To keep them, stop this member, move its "
-                      "data away and start it, so that it rejoins"));
-    standing_end_restore(members->standing);
 }
 
 static void respond_with_members(const struct members *members,
@@ -91,20 +77,18 @@ static void respond_to_view(struct other_clusters *others,
                             const struct member_view *caller, char *const *urls)
 {
     struct member_view own = other_clusters_own_view(others);
-    struct compare_facts facts = gather_caller_facts(others->members, urls);
+    struct compare_facts facts = gather_caller_facts(others, urls);
     enum comparison result = compare_members(&own, caller, &facts);
 
-    /* This member's own request would get a notable response too. */
-    if (result == COMPARE_SEPARATE
-            ? metric_value(others->separate_peers) == 0
-            : caller->identity.restored_ms != 0 && own.has_leader)
+    /* Each round ends with a report, so the next one must come soon. */
+    if (result == COMPARE_SEPARATE && metric_value(others->separate_peers) == 0)
         others->due_ns = MIN(others->due_ns, clock_mono_ns() + NS_PER_S);
     if (result == COMPARE_SEPARATE && !facts.names_caller)
         others_note_unnamed_caller(others, urls[0]);
     if (facts.names_caller && compare_announces_restore(&own, caller))
         others_prolong_wait(others);
     if (result == COMPARE_OUTDATED)
-        abandon_restore(others->members, urls[0]);
+        others_abandon_restore(others, urls[0]);
     if (result == COMPARE_RESTORED)
         respond_with_members(others->members, request);
     else

@@ -33,7 +33,7 @@ void others_prolong_wait(struct other_clusters *others)
     set_wait_end(others);
     if (log_rate_is_due(&others->restore_log_ns, clock_mono_ns(),
                         OTHERS_LOG_EVERY_NS))
-        log_info("waiting for a restored peer to open its store");
+        log_info("waiting for a restored peer to finish its startup");
 }
 
 void others_note_restored_peer(struct other_clusters *others, struct bytes body)

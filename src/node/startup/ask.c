@@ -250,6 +250,11 @@ void boot_ask_peers(struct boot *boot)
     for (size_t i = 0; i < urls.n; i++) {
         struct peer_report response = ask_peer_at(boot, urls.items[i]);
 
+        if (response.peers == PEERS_RESTORED) {
+            cluster_list_close(&report->members);
+            *report = response;
+            break;
+        }
         report_merge(report, &response);
         /* A restored peer may be among the remaining ones. */
         if (report->peers == PEERS_OFFERING &&

@@ -1,6 +1,7 @@
 package otherclusters
 
 import (
+	"errors"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -73,6 +74,24 @@ func TestADamagedAndALateMemberFollowARestore(t *testing.T) {
 	restored.Kill()
 	s.launch(late)
 	s.requireKeys("kept", damaged, late)
+}
+
+func TestMembersWithDamagedStoresFollowARestore(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	for _, m := range s.Members[1:] {
+		harness.WriteFile(t, filepath.Join(m.DataDir, "member", "kv", "data.mdb"), strings.Repeat("damage", 9000), 0o600)
+		segments, err := filepath.Glob(filepath.Join(m.DataDir, "member", "wal", "*.wal"))
+		harness.Must(t, err)
+		// These bytes look like a torn write, which the next startup removes.
+		segment, err := os.OpenFile(segments[len(segments)-1], os.O_WRONLY|os.O_APPEND, 0)
+		harness.Must(t, err)
+		_, err = segment.WriteString("torn")
+		harness.Must(t, errors.Join(err, segment.Close()))
+	}
+	s.restore(s.Members[0])
+	s.launch(s.Members...)
+	s.requireKeys("kept", s.Members...)
 }
 
 func TestTheLaterOfTwoRestoresWins(t *testing.T) {
@@ -181,4 +200,27 @@ func TestAProxysErrorDoesNotEndTheWait(t *testing.T) {
 	harness.Must(t, proxy.Close())
 	s.launch(restored)
 	s.requireKeys("kept", s.Members...)
+}
+
+// The member with the newer writes has no leader when the forgotten restore starts.
+func TestAnEmptiedMemberDoesNotReviveAStaleRestore(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	restored, emptied, survivor := s.Members[0], s.Members[1], s.Members[2]
+	s.restore(restored)
+	s.launch(emptied, survivor)
+	put(t, survivor, "newest")
+	s.stop()
+	empty(t, emptied)
+	restored.AddArgs("--election-timeout=5000")
+	for _, m := range []*harness.Server{restored, emptied} {
+		harness.Must(t, os.Truncate(m.LogPath, 0))
+		s.launch(m)
+		m.AwaitLog(t, "serving peer traffic")
+	}
+	s.launch(survivor)
+	restored.AwaitLog(t, "this restore was abandoned")
+	if restored.Etcdctl("--command-timeout=4s", "put", "stale", "v").Code == 0 {
+		t.Fatalf("the abandoned restore accepts writes\n%s", emptied.LogTail(30))
+	}
 }

@@ -116,6 +116,22 @@ static void exactly_one_of_two_restores_wins(void **state)
     }
 }
 
+static void a_restored_member_first_asks_whether_it_is_outdated(void **state)
+{
+    struct member_view restored = restored_view(RESTORED_MS, 7);
+    struct compare_facts facts = unstarted;
+
+    (void)state;
+    facts.awaits_peers = true;
+    assert_int_equal(compare(restored, old_view(3, UINT64_MAX), facts),
+                     COMPARE_TOO_EARLY);
+    restored.idle_ms = RESTORE_AGE_MS;
+    assert_int_equal(compare(old_view(3, RESTORE_AGE_MS - 1), restored, facts),
+                     COMPARE_CALLER_OUTDATED);
+    assert_int_equal(compare(old_view(3, RESTORE_AGE_MS), restored, facts),
+                     COMPARE_IDLE);
+}
+
 static void a_restore_that_has_served_is_not_abandoned(void **state)
 {
     struct member_view own = restored_view(RESTORED_MS, 7);
@@ -196,6 +212,7 @@ int main(void)
         cmocka_unit_test(a_member_is_told_to_join_once),
         cmocka_unit_test(a_member_without_auto_rejoin_keeps_its_data),
         cmocka_unit_test(exactly_one_of_two_restores_wins),
+        cmocka_unit_test(a_restored_member_first_asks_whether_it_is_outdated),
         cmocka_unit_test(a_restore_that_has_served_is_not_abandoned),
         cmocka_unit_test(
             separate_clusters_have_two_leaders_and_name_each_other),
