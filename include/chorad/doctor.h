@@ -73,6 +73,7 @@
     X(BAD_SETTINGS, "chorad_restart_would_fail", MAX, "settings")              \
     X(SETTINGS_CHECKED, "chorad_settings_file_checked", MAX, "")               \
     X(BACKUP_DIR_USABLE, "chorad_backup_directory_usable", MAX, "")            \
+    X(RESTORE_ABANDONED, "chorad_restore_abandoned", MAX, "")                  \
     X(SEPARATE_PEERS, "chorad_separate_peers", MAX, "")                        \
     X(NEXT_CA, "chorad_managed_ca_id", MAX, "role=\"next\"")                   \
     X(PREVIOUS_CA, "chorad_managed_ca_id", MAX, "role=\"previous\"")           \

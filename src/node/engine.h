@@ -148,8 +148,7 @@ struct engine {
     /* The store is unusable and the process is about to restart. Raft still runs, so
      * that leadership can be handed over, but nothing is applied any more. */
     bool halted;
-    bool
-        defers_self_election; /* set by the owner: a sole voter does not campaign */
+    bool defers_self_election;
     atomic_bool failed;
     bool failed_during_change; /* see check_may_change in pump.c */
     _Atomic uint64_t next_id;

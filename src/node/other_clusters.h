@@ -51,6 +51,7 @@ struct other_clusters {
     uint64_t separate_log_ns;
     uint64_t restore_log_ns;
     struct metric *separate_peers;
+    struct metric *restore_abandoned;
 };
 
 /* ---- poll.c ---- */

@@ -243,6 +243,11 @@ void engine_check_transfers(struct engine *engine, uint64_t now_ns)
 
 /* ---- startup ---- */
 
+void engine_defer_self_election(struct engine *engine, bool defers)
+{
+    engine->defers_self_election = defers;
+}
+
 bool engine_campaign_alone(struct engine *engine)
 {
     /* Wait until all committed entries are applied: they may add other voters. */

@@ -17,6 +17,8 @@ void engine_move_leader(struct engine *engine, struct node_transfer *transfer);
  * CLUSTER_ANY_TRANSFEREE. Waits at most two election timeouts. ERR_NOT_LEADER;
  * ERR_UNHEALTHY if no other voter is connected. */
 void engine_hand_over(struct engine *engine, struct node_transfer *transfer);
+/* While `defers` is true, a sole voter does not campaign. */
+void engine_defer_self_election(struct engine *engine, bool defers);
 /* For the `leads` hook: returns whether a transfer has ended this member's leadership. */
 bool engine_has_handed_over(const struct engine *engine);
 /* Returns how many members, including this one, have been continuously

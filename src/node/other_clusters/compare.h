@@ -3,7 +3,8 @@
  * A restore that replaces a cluster lists all members, but gives data to one. Its identity has
  * the restore's time until all of them have started. A caller is told to join only if its WAL
  * has received no entry since that time, so it gives up no write that the restore was not meant
- * to discard. Each side measures its own duration, so their clocks need not agree. */
+ * to discard. Each side measures its own duration, so their clocks need not agree. A step
+ * of one clock distorts its duration. */
 #ifndef CHORAD_NODE_OTHER_CLUSTERS_COMPARE_H
 #define CHORAD_NODE_OTHER_CLUSTERS_COMPARE_H
 

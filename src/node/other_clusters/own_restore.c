@@ -12,14 +12,16 @@ void others_abandon_restore(struct other_clusters *others, const char *url)
 
     if (standing_identity(standing)->restored_ms == 0 || others->had_leader)
         return;
-    log_error("this restore was abandoned, because another member has had a "
-              "leader since",
-              LOG_STR("peer-url", url),
-              LOG_STR("remedy",
-                      "to discard the writes of the other members, stop all "
-                      "members, restore again, and start all members together. "
-                      "To keep them, stop this member, move its "
-                      "data away and start it, so that it rejoins"));
+    log_error(
+        "this restore was abandoned, because another member has written its "
+        "WAL since",
+        LOG_STR("peer-url", url),
+        LOG_STR("remedy",
+                "to discard the writes of the other members, stop all "
+                "members, restore again, and start all members together. "
+                "To keep them, stop this member, move its "
+                "data away and start it, so that it rejoins"));
+    metric_set(others->restore_abandoned, 1);
     standing_end_restore(standing);
 }
 

@@ -171,6 +171,10 @@ void other_clusters_open(struct other_clusters *others)
         "chorad_separate_peers",
         "The number of this member's peers that serve as a separate cluster.",
         NULL, 0);
+    others->restore_abandoned = metric_gauge(
+        "chorad_restore_abandoned",
+        "1 if the other members have not followed this member's restore.", NULL,
+        0);
     if (others->members->config->follows_restores)
         others_begin_wait(others);
 }

@@ -162,7 +162,6 @@ static void note_conflict(struct standing *standing,
 {
     uint64_t self = standing->domain->member_id;
 
-    metric_inc(standing->conflicts);
     /* Either the peer knows this member by another directory id, or this member
      * was founded empty while the peer's cluster runs from a restore. */
     if (identity_differs_for(&standing->identity, peer, self) ||
@@ -189,6 +188,11 @@ static bool read_peer_identity(struct standing *standing, uint64_t from,
     if (identity_compare(&standing->identity, peer, &member) == IDENTITY_SAME)
         return true;
     note_conflict(standing, peer);
+    /* A restore explains the conflict, which ends when the old member follows it. */
+    if (standing->identity.restored_ms != 0 ||
+        (peer->restored_ms != 0 && standing->awaits_peers))
+        return false;
+    metric_inc(standing->conflicts);
     if (log_rate_is_due(&standing->conflict_log_ns, clock_mono_ns(),
                         STANDING_LOG_EVERY_NS))
         log_conflict(standing, from, peer, member);

@@ -7,7 +7,7 @@ void standing_note_awaits_peers(struct standing *standing, bool awaits)
 {
     standing->awaits_peers = awaits;
     /* A sole voter needs no message for its election, so the verdict cannot stop it. */
-    standing->engine->defers_self_election = awaits;
+    engine_defer_self_election(standing->engine, awaits);
 }
 
 int standing_note_idle(struct standing *standing, struct identity_idle idle,

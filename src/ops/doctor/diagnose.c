@@ -15,6 +15,7 @@ static const struct rule {
     /* This comes first, because it sets `wrong_lists` for the others. */
     {"members", rule_members, NEEDS_RUNNING},
     {"separate-clusters", rule_separate_clusters, NEEDS_RUNNING},
+    {"separate-clusters", rule_abandoned_restore, EACH_MEMBER | NEEDS_RUNNING},
     {"quorum", rule_quorum, NEEDS_RUNNING},
     {"tolerance", rule_tolerance, 0},
     {"endpoints", rule_endpoints, 0},

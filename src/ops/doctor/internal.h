@@ -333,6 +333,7 @@ const char *remedy_in_compose(struct diagnosis *d, const char *remedy,
 
 /* separate_rule.c */
 void rule_separate_clusters(struct diagnosis *d);
+void rule_abandoned_restore(struct diagnosis *d);
 
 /* members_rule.c */
 void rule_members(struct diagnosis *d);

@@ -1,4 +1,4 @@
-/* Implements the rule for members that should form one cluster, but serve as several. */
+/* Implements the rules for members that should form one cluster, but belong to several. */
 #include "internal.h"
 
 static void report_separate(struct diagnosis *d, const char *problem)
@@ -39,4 +39,24 @@ void rule_separate_clusters(struct diagnosis *d)
                        "names, but that serve as another cluster: %.0f. Its "
                        "server log has their URLs.",
                        d->member->facts[DOCTOR_SEPARATE_PEERS]));
+}
+
+void rule_abandoned_restore(struct diagnosis *d)
+{
+    if (d->member->facts[DOCTOR_RESTORE_ABANDONED] > 0)
+        diagnosis_report(
+            d, (struct finding){
+                   DOCTOR_CRITICAL,
+                   "Its restore was abandoned, because the other members have "
+                   "continued with their "
+                   "old data. It serves nothing.",
+                   remedy_in_compose(
+                       d,
+                       "To get the restored data, stop all members, restore "
+                       "again, and start all "
+                       "members together. To keep the data of the others, stop "
+                       "this member, move "
+                       "its data away and start it, so that it rejoins.",
+                       COMPOSE_RESTORE),
+                   NULL});
 }

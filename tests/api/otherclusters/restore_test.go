@@ -38,12 +38,16 @@ func TestOldMembersFollowARestoreAndKeepTheirData(t *testing.T) {
 	s := startComposeSite(t)
 	for round, restored := range s.Members[:2] {
 		s.restore(restored)
+		harness.Must(t, os.Truncate(restored.LogPath, 0))
 		s.launch(s.Members...)
 		s.requireKeys("kept", s.Members...)
 		for _, m := range s.Members {
 			if found := oldStores(t, m); len(found) != round+1 {
 				t.Fatalf("after %d restores, %s has kept the stores %q", round+1, m.Name, found)
 			}
+		}
+		if log := restored.Log(); strings.Contains(log, "refused a peer that belongs") {
+			t.Fatalf("a successful restore has logged an error:\n%s", log)
 		}
 		put(t, s.Members[0], "later")
 		s.stop()
@@ -117,6 +121,7 @@ func TestWritesAfterARestoreAreNotGivenUp(t *testing.T) {
 	s.launch(s.Members...)
 	restored.AwaitLog(t, "this restore was abandoned")
 	s.requireKeys("kept later newest", others...)
+	harness.Run(t, harness.Chorad(t), "doctor", "--endpoints", restored.ClientURL).Expect(t, 4, "restore was abandoned")
 
 	// An emptied member must not form a quorum with the abandoned restore.
 	s.stop()

@@ -185,6 +185,7 @@ static const struct {
     {DOCTOR_REPAIRED_AT, NOW_S - 60, "warning repair m2"},
     {DOCTOR_REJOINING, 1, "warning repair m2"},
     {DOCTOR_STORE_DAMAGE, 1, "critical repair m2"},
+    {DOCTOR_RESTORE_ABANDONED, 1, "critical separate-clusters m2"},
     {DOCTOR_SEPARATE_PEERS, 2, "critical separate-clusters m2"},
     {DOCTOR_SEPARATE_PEERS, NAN, "separate-clusters"},
     {DOCTOR_WAL_DAMAGE, 1, "warning repair m2"},
