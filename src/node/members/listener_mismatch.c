@@ -35,7 +35,8 @@ const char *members_listener_mismatch(const struct members *members)
                "`etcdctl member update`, or listen on http again";
     return "this member's registered peer URL uses https, but "
            "--listen-peer-urls uses http. Restart it with its TLS settings "
-           "(with Compose, add `-f docker-compose.tls.yml`). To turn TLS off, "
+           "(with Compose, add the overlay docker-compose.tls.yml). To turn "
+           "TLS off, "
            "register each member's http URL with `etcdctl member update` "
            "while the cluster runs with TLS, and then remove those settings";
 }

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -26,4 +27,20 @@ func TestOneBuildPerTag(t *testing.T) {
 			}
 		}
 	}, compose2)
+}
+
+func TestPageHasTheDoctorsSections(t *testing.T) {
+	read := func(path string) string {
+		text, err := os.ReadFile(filepath.Join(harness.Root(), path))
+		harness.Must(t, err)
+		return string(text)
+	}
+	source, page := read("src/ops/doctor/compose_remedy.c"), read("docs/compose.md")
+	sections := regexp.MustCompile(`"([^"]+)"},`).FindAllStringSubmatch(source, -1)
+	if tasks := strings.Count(source, "[COMPOSE_"); len(sections) != tasks {
+		t.Fatalf("found %d sections for %d tasks", len(sections), tasks)
+	}
+	for _, section := range sections {
+		harness.RequireText(t, page, "\n## "+section[1]+"\n")
+	}
 }
