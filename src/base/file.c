@@ -111,10 +111,20 @@ int file_push(int fd, uint64_t at, size_t len, struct errmsg *msg)
     return 0;
 }
 
+/* An existing name is replaced, because it may be a link that another user has left. */
+static int open_new_file(const char *path, mode_t mode)
+{
+    int fd = open_retrying(path, O_WRONLY | O_CREAT | O_EXCL, mode);
+
+    return fd < 0 && errno == EEXIST && unlink(path) == 0
+               ? open_retrying(path, O_WRONLY | O_CREAT | O_EXCL, mode)
+               : fd;
+}
+
 static int write_synced(const char *path, const void *data, size_t len,
                         mode_t mode, struct errmsg *msg)
 {
-    int fd = open_retrying(path, O_WRONLY | O_CREAT | O_TRUNC, mode);
+    int fd = open_new_file(path, mode);
     int err;
 
     if (fd < 0)

@@ -20,7 +20,8 @@ int file_read_at(int fd, uint64_t at, void *out, size_t len,
 
 /* Creates or replaces the file: writes "<path>.tmp", syncs it, renames it, and
  * syncs the directory. On success the new content survives a power failure.
- * After an error the file has the old or the new content, never a part. */
+ * After an error the file has the old or the new content, never a part.
+ * It never writes through a link of either name. */
 int file_write_atomic(const char *path, const void *data, size_t len,
                       mode_t mode, struct errmsg *msg);
 

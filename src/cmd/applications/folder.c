@@ -68,6 +68,19 @@ static int require_empty_dir(struct app_session *s, const char *path)
                      path);
 }
 
+/* The other files are only replaced, which follows no link. */
+static int refuse_links(struct app_session *s, const struct app_folder *folder)
+{
+    static const char *const read_files[] = {"user", "password", "client.pem",
+                                             "client.key"};
+    int err = 0;
+
+    for (size_t i = 0;
+         i < sizeof(read_files) / sizeof(read_files[0]) && err == 0; i++)
+        err = app_host_refuse_links(s, folder_path(s, folder, read_files[i]));
+    return err;
+}
+
 int app_folder_read(struct app_session *s, struct app_folder *folder)
 {
     const char *out = s->options->folder;
@@ -81,6 +94,8 @@ int app_folder_read(struct app_session *s, struct app_folder *folder)
                        "\"%s\" cannot name the folder; pass another as --out",
                        folder->dir);
     err = out == NULL ? app_host_default_folder(s, &folder->dir) : 0;
+    if (err == 0)
+        err = refuse_links(s, folder);
     if (err == 0)
         err = read_text_file(s, folder_path(s, folder, "user"), &user);
     if (err < 0 || user == NULL)

@@ -63,6 +63,39 @@ int app_host_default_folder(struct app_session *s, const char **out)
     return 0;
 }
 
+static bool is_link_of_host(struct app_session *s, const char *dir,
+                            const char *path)
+{
+    const char *parent = dirname(arena_strdup(&s->arena, path));
+    struct stat st;
+
+    return lstat(path, &st) == 0 && S_ISLNK(st.st_mode) &&
+           (file_is_same(parent, dir) || path_below(s, dir, parent) != NULL);
+}
+
+/* The host's users make such a link, but it leads to the container's files, as root. */
+int app_host_refuse_links(struct app_session *s, const char *path)
+{
+    const char *dir = nonempty_variable(APP_DIR_VARIABLE);
+
+    for (size_t len = 1; dir != NULL && len <= strlen(path); len++) {
+        const char *part;
+
+        if (path[len] != '/' && path[len] != '\0')
+            continue;
+        part = app_keep(s, mem_printf("%.*s", (int)len, path));
+        if (is_link_of_host(s, dir, part))
+            return err_set(
+                &s->msg, ERR_INVALID,
+                "%s is a symbolic link, which could lead out "
+                "of " APP_DIR_VARIABLE
+                ", so nothing was changed; remove the link, or pass another "
+                "folder as --out",
+                part);
+    }
+    return 0;
+}
+
 const char *app_host_relative_path(struct app_session *s,
                                    const struct app_folder *folder)
 {
@@ -131,10 +164,12 @@ void app_host_give_folder(struct app_session *s,
     /* These are the parents that --out may have created. */
     while (err == 0 && strchr(rest, '/') != NULL) {
         const char *path;
+        struct stat st;
 
         rest = dirname(rest);
         path = app_keep(s, mem_printf("%s/%s", dir, rest));
-        if (lchown(path, owner.st_uid, owner.st_gid) != 0)
+        if (lstat(path, &st) == 0 && st.st_uid == 0 &&
+            lchown(path, owner.st_uid, owner.st_gid) != 0)
             err = err_errno(&msg, errno, "%s", path);
     }
     if (err < 0)

@@ -67,6 +67,8 @@ int app_folder_finish(struct app_session *s, struct app_folder *folder);
 
 /* Sets *out to the folder for a command without --out. */
 int app_host_default_folder(struct app_session *s, const char **out);
+/* ERR_INVALID if `path` is, or leads through, a symbolic link in the host's directory. */
+int app_host_refuse_links(struct app_session *s, const char *path);
 /* Returns the path of an existing folder of the host, relative to the working directory. NULL
  * for any other folder. */
 const char *app_host_relative_path(struct app_session *s,
