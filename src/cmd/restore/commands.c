@@ -155,6 +155,25 @@ static int restore_one_of_several(struct restore_job *job, struct errmsg *msg)
 
 /* ---- the commands ---- */
 
+/* etcdutl restores a single member if it has no flags, and operators then add the others. */
+static void print_single_member_hint(const struct restore_job *job)
+{
+    const struct config *config = &job->member->config;
+    char *prefix = mem_printf("%s=", config->name);
+    char *alone = urls_join(&config->initial_advertise_peer_urls, prefix);
+    char *word = quote_flag_value(alone);
+
+    (void)fprintf(
+        stderr,
+        "Note: the restored cluster has %zu members, so %s cannot serve alone. "
+        "To start with one member and add the others, restore into an empty "
+        "data directory with: --initial-cluster %s\n",
+        config->n_members, config->name, word);
+    free(word);
+    free(alone);
+    free(prefix);
+}
+
 static int restore_as_member(struct restore_job *job, struct errmsg *msg)
 {
     const struct restore_request *request = &job->request;
@@ -163,6 +182,11 @@ static int restore_as_member(struct restore_job *job, struct errmsg *msg)
     int err = replaces_cluster(job) ? restore_whole_cluster(job, msg)
                                     : restore_one_of_several(job, msg);
 
+    if (err == 0 && !is_given(job->options.initial_cluster) &&
+        job->member->config.n_members > 1) {
+        (void)fflush(stdout);
+        print_single_member_hint(job);
+    }
     if (err == 0 && app_return_data(request->data_dir, request->wal_dir,
                                     existing, &why) < 0)
         (void)fprintf(stderr, "Warning: some files still belong to root: %s\n",

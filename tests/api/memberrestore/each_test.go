@@ -65,3 +65,27 @@ func TestRestoresThatIgnoreTheSettings(t *testing.T) {
 		Expect(t, 0, `^restored .* --name default with --data-dir \S+/copy\n$`)
 	requireTree(t, m.DataDir, before)
 }
+
+func TestAdviceForASingleMemberLetsOthersBeAdded(t *testing.T) {
+	t.Parallel()
+	for _, flags := range [][]string{nil, {autoRejoin, "--bootstrap-require-all=true"}} {
+		s := startSite(t, 2, flags...)
+		s.put("saved")
+		restore := []string{"snapshot", "restore", s.saveSnapshot(), "--data-dir", s.first.DataDir}
+		s.loseVolumes()
+		result := s.inside(s.first, restore...)
+		result.Expect(t, 0, "m1 cannot serve alone")
+		advice := regexp.MustCompile(`empty data directory with: (.*)`).FindStringSubmatch(result.Stderr)[1]
+
+		s.loseVolumes()
+		s.inside(s.first, append(restore, strings.Fields(advice)...)...).Expect(t, 0, "")
+		harness.Must(t, s.first.Run())
+		s.first.AwaitVersion(t)
+		added := s.Members[1]
+		s.first.Etcdctl("member", "add", added.Name, "--peer-urls", added.PeerURL).Expect(t, 0, "")
+		added.Existing = true
+		harness.Must(t, added.Run())
+		s.require("saved")
+		s.Kill()
+	}
+}
