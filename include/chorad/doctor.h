@@ -75,6 +75,7 @@
     X(BACKUP_DIR_USABLE, "chorad_backup_directory_usable", MAX, "")            \
     X(RESTORE_ABANDONED, "chorad_restore_abandoned", MAX, "")                  \
     X(SEPARATE_PEERS, "chorad_separate_peers", MAX, "")                        \
+    X(HISTORY_CONFLICTS, "chorad_peer_identity_conflicts_total", MAX, "")      \
     X(NEXT_CA, "chorad_managed_ca_id", MAX, "role=\"next\"")                   \
     X(PREVIOUS_CA, "chorad_managed_ca_id", MAX, "role=\"previous\"")           \
     DOCTOR_TRUST_FACTS(X, CLIENT_CA, "trusted-ca-file")                        \

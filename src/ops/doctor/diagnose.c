@@ -17,6 +17,7 @@ static const struct rule {
     {"separate-clusters", rule_separate_clusters, NEEDS_RUNNING},
     {"separate-clusters", rule_abandoned_restore, EACH_MEMBER | NEEDS_RUNNING},
     {"quorum", rule_quorum, NEEDS_RUNNING},
+    {"history", rule_history, EACH_MEMBER | NEEDS_RUNNING},
     {"tolerance", rule_tolerance, 0},
     {"endpoints", rule_endpoints, 0},
     {"peers", rule_peers, EACH_MEMBER | NEEDS_RUNNING},

@@ -331,6 +331,9 @@ const char *remedy_in_compose(struct diagnosis *d, const char *remedy,
 
 /* ---- rules ---- */
 
+/* history_rule.c */
+void rule_history(struct diagnosis *d);
+
 /* separate_rule.c */
 void rule_separate_clusters(struct diagnosis *d);
 void rule_abandoned_restore(struct diagnosis *d);

@@ -225,3 +225,24 @@ func TestRootRestoresForTheOwner(t *testing.T) {
 		return err
 	}))
 }
+
+func TestDoctorNamesAnAbandonedRestore(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, 3, autoRejoin)
+	s.put("saved")
+	s.require("saved")
+	snapshot := s.saveSnapshot()
+	s.Kill()
+	s.inside(s.first, "snapshot", "restore", snapshot).Expect(t, 0, "")
+	for _, m := range s.Others(s.first) {
+		harness.Must(t, m.Launch())
+	}
+	harness.Await(t, "a write", func() bool { return s.Members[1].Etcdctl("put", "k", "later").Code == 0 })
+	harness.Must(t, s.first.Launch())
+
+	for _, m := range s.Members[:2] {
+		m.AwaitLog(t, "refused a peer")
+		code := map[bool]int{true: 4, false: 3}[m == s.first]
+		run(t, nil, "doctor", "--endpoints", m.ClientURL).Expect(t, code, "WARNING history on .*\n.*this restore was abandoned")
+	}
+}

@@ -188,6 +188,7 @@ static const struct {
     {DOCTOR_RESTORE_ABANDONED, 1, "critical separate-clusters m2"},
     {DOCTOR_SEPARATE_PEERS, 2, "critical separate-clusters m2"},
     {DOCTOR_SEPARATE_PEERS, NAN, "separate-clusters"},
+    {DOCTOR_HISTORY_CONFLICTS, 5, ""},
     {DOCTOR_WAL_DAMAGE, 1, "warning repair m2"},
     {DOCTOR_BACKUP_OK, 0, "warning backup m2"},
     {DOCTOR_QUOTA, NAN, "quota"},
