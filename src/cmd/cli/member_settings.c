@@ -3,6 +3,7 @@
 
 #include "chorad/base/file.h"
 
+#include <libgen.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +21,25 @@ int member_settings_check(const struct member_settings *member,
                    member->origin, (int)strcspn(problem, "\n"), problem);
 }
 
+/* Compares the names of the directories that do not exist yet, and then their existing parents. */
+static bool is_same_dir(const char *first, const char *second)
+{
+    struct arena arena = {0};
+    char *a = arena_strdup(&arena, first);
+    char *b = arena_strdup(&arena, second);
+    bool is_same;
+
+    while (strcmp(a, b) != 0 && !file_exists(a) &&
+           strcmp(basename(arena_strdup(&arena, a)),
+                  basename(arena_strdup(&arena, b))) == 0) {
+        a = dirname(arena_strdup(&arena, a));
+        b = dirname(arena_strdup(&arena, b));
+    }
+    is_same = strcmp(a, b) == 0 || file_is_same(a, b);
+    arena_close(&arena);
+    return is_same;
+}
+
 const struct member_settings *member_settings_of(const struct options *options)
 {
     const struct member_settings *member = options->member;
@@ -28,8 +48,7 @@ const struct member_settings *member_settings_of(const struct options *options)
     if (member == NULL ||
         (options->name != NULL &&
          strcmp(options->name, member->config.name) != 0) ||
-        (dir != NULL && strcmp(dir, member->config.data_dir) != 0 &&
-         !file_is_same(dir, member->config.data_dir)))
+        (dir != NULL && !is_same_dir(dir, member->config.data_dir)))
         return NULL;
     return member;
 }

@@ -29,7 +29,7 @@ int restore_whole_cluster(const struct restore_job *job, struct errmsg *msg);
 int restore_check_old_members(const struct restore_job *job,
                               struct cluster_list *unlisted,
                               struct errmsg *msg);
-/* Ignores a source that lacks the member's own peer URL, because that is another cluster's. */
+/* Ignores a source that lacks this member, because that is another cluster's. */
 void restore_note_source_members(const struct restore_job *job,
                                  struct cluster_list *source,
                                  struct cluster_list *unlisted);

@@ -44,6 +44,12 @@ static const struct config_member *find_own_entry(const struct config *config)
     return NULL;
 }
 
+/* The default peer URL means nothing if the server has its own only on its command line. */
+static bool has_own_url(const struct config *config)
+{
+    return config_is_set(config, "initial-advertise-peer-urls");
+}
+
 /* The restored member itself is not left outside, even if its URL has changed. */
 static const struct config_member *find_successor(
     const struct config *config, const struct cluster_member *member)
@@ -76,7 +82,8 @@ static void print_all_members(const struct config *config,
 
     for (size_t i = 0; i < old->n; i++) {
         const struct config_member *entry =
-            find_successor(config, &old->members[i]);
+            has_own_url(config) ? find_successor(config, &old->members[i])
+                                : find_listed(config, &old->members[i]);
 
         if (entry == NULL)
             append_old_member(&list, &old->members[i]);
@@ -169,11 +176,13 @@ int restore_check_old_members(const struct restore_job *job,
         job->member->origin);
 }
 
-static bool lists_own_url(const struct config *config,
-                          const struct cluster_list *list)
+static bool lists_this_member(const struct config *config,
+                              const struct cluster_list *list)
 {
     for (size_t i = 0; i < list->n; i++)
-        if (find_listed(config, &list->members[i]) == find_own_entry(config))
+        if (find_listed(config, &list->members[i]) == find_own_entry(config) ||
+            (!has_own_url(config) &&
+             strcmp(list->members[i].name, config->name) == 0))
             return true;
     return false;
 }
@@ -185,7 +194,7 @@ void restore_note_source_members(const struct restore_job *job,
 {
     const struct config *config = &job->member->config;
 
-    if (lists_own_url(config, source) &&
+    if (lists_this_member(config, source) &&
         add_unlisted(config, source, "Warning: the source's cluster", unlisted))
         (void)fputs(
             "If the unlisted members still exist, they could serve their old "

@@ -89,3 +89,16 @@ func TestAdviceForASingleMemberLetsOthersBeAdded(t *testing.T) {
 		s.Kill()
 	}
 }
+
+func TestAnotherSpellingNamesAMissingDataDirectory(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, 1, autoRejoin)
+	snapshot := s.saveSnapshot()
+	parent, name := filepath.Split(s.first.DataDir)
+	for _, dir := range []string{s.first.DataDir + "/", parent + "./" + name} {
+		s.loseVolumes()
+		s.inside(s.first, "snapshot", "restore", snapshot, "--data-dir", dir).Expect(t, 0, "m1 is restored")
+	}
+	s.loseVolumes()
+	s.inside(s.first, "snapshot", "restore", snapshot, "--data-dir", filepath.Join(harness.TempDir(t), name)).Expect(t, 0, "--name default")
+}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"chorad.tests/api/harness"
 )
@@ -71,4 +72,23 @@ func TestRestoreChecksTheMembersOfTheSource(t *testing.T) {
 	s.inside(drill, restore...).Expect(t, 0, "m1 is restored")
 	s.Kill()
 	s.inside(s.first, restore...).Expect(t, 0, "Warning: the source's cluster has .* lacks: m2=")
+}
+
+// "docker compose run" replaces the command line, where the server may have its members.
+func TestRestoreNoticesSettingsWithoutMembers(t *testing.T) {
+	t.Parallel()
+	s, snapshot := startGrownSite(t)
+	s.Kill()
+	// The restore probes the default peer URL, so it runs in a private network.
+	restore := func() harness.Result {
+		return harness.Command(t, 2*time.Minute, "", []string{"ETCD_NAME=m1", "ETCD_DATA_DIR=" + s.first.DataDir, "ETCD_AUTO_REJOIN=true"},
+			"unshare", "-rn", harness.Chorad(t), "snapshot", "restore", snapshot)
+	}
+	if harness.Run(t, "unshare", "-rn", "true").Code != 0 {
+		t.Skip("needs a network namespace")
+	}
+
+	restore().Expect(t, 1, "ETCD_INITIAL_CLUSTER=[^\n]*m1="+s.first.PeerURL)
+	s.loseVolumes()
+	restore().Expect(t, 0, "Warning: the source's cluster has .* lacks: m2=")
 }
