@@ -2,13 +2,15 @@
 #include "internal.h"
 
 /* The counter also keeps the refusals from before a peer has rejoined or followed a restore, so it
- * matters only while a member is missing. */
+ * matters only while a member is missing. The restored member itself has rule_abandoned_restore. */
 void rule_history(struct diagnosis *d)
 {
     member_set voters = set_where(d, member_votes);
     bool lacks_member = (voters & ~set_where(d, member_responds)) != 0 ||
                         d->member->facts[DOCTOR_HAS_LEADER] == 0;
 
+    if (d->member->facts[DOCTOR_RESTORE_ABANDONED] > 0)
+        return;
     if (lacks_member && d->member->facts[DOCTOR_HISTORY_CONFLICTS] > 0)
         diagnosis_report(
             d,

@@ -226,7 +226,7 @@ func TestRootRestoresForTheOwner(t *testing.T) {
 	}))
 }
 
-func TestDoctorNamesAnAbandonedRestore(t *testing.T) {
+func TestDoctorOfAnOldMemberNamesAnAbandonedRestore(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, 3, autoRejoin)
 	s.put("saved")
@@ -240,9 +240,7 @@ func TestDoctorNamesAnAbandonedRestore(t *testing.T) {
 	harness.Await(t, "a write", func() bool { return s.Members[1].Etcdctl("put", "k", "later").Code == 0 })
 	harness.Must(t, s.first.Launch())
 
-	for _, m := range s.Members[:2] {
-		m.AwaitLog(t, "refused a peer")
-		code := map[bool]int{true: 4, false: 3}[m == s.first]
-		run(t, nil, "doctor", "--endpoints", m.ClientURL).Expect(t, code, "WARNING history on .*\n.*this restore was abandoned")
-	}
+	old := s.Members[1]
+	old.AwaitLog(t, "refused a peer")
+	run(t, nil, "doctor", "--endpoints", old.ClientURL).Expect(t, 3, "WARNING history on .*\n.*this restore was abandoned")
 }

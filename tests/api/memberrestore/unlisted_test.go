@@ -82,9 +82,9 @@ func TestRestoreNoticesSettingsWithoutMembers(t *testing.T) {
 	// The restore probes the default peer URL, so it runs in a private network.
 	restore := func() harness.Result {
 		return harness.Command(t, 2*time.Minute, "", []string{"ETCD_NAME=m1", "ETCD_DATA_DIR=" + s.first.DataDir, "ETCD_AUTO_REJOIN=true"},
-			"unshare", "-rn", harness.Chorad(t), "snapshot", "restore", snapshot)
+			"unshare", "--net", harness.Chorad(t), "snapshot", "restore", snapshot)
 	}
-	if harness.Run(t, "unshare", "-rn", "true").Code != 0 {
+	if harness.Run(t, "unshare", "--net", "true").Code != 0 {
 		t.Skip("needs a network namespace")
 	}
 
