@@ -5,7 +5,7 @@
 # directory in CHORAD_BACKUP_DIR, such as ./backups. Without that variable it is the volume
 # "backups", which `docker compose down -v` deletes.
 
-x-member: &member
+x-backup-member: &member
   environment:
     ETCD_BACKUP_URL: file:///backups
   volumes: ["${CHORAD_BACKUP_DIR:-backups}:/backups"]

@@ -3,7 +3,7 @@
 #
 # The AWS_* variables are in s3.env, which git ignores.
 
-x-member: &member
+x-s3-member: &member
   environment:
     ETCD_BACKUP_URL: ${CHORAD_S3_URL:?set CHORAD_S3_URL in .env}
   env_file: [s3.env]

@@ -18,7 +18,8 @@ x-tls: &tls
   ETCDCTL_CERT: /certs/root.pem
   ETCDCTL_KEY: /certs/root.key
 
-x-member: &member
+# Compose 2.40 would fail to merge this with the x-member of docker-compose.yml.
+x-tls-member: &member
   depends_on:
     certs:
       condition: service_completed_successfully
