@@ -57,9 +57,10 @@ void objstore_close(struct objstore *store);
  * it may be on a share that is not mounted. No effect on S3. */
 void objstore_require_directory(struct objstore *store);
 
-/* For a command that root runs. If the directory is closed to root, as on an NFS share that
- * squashes root, the store accesses it as its owner from now on. The rest of the process
- * stays root. This call accesses the directory. No effect on S3, or for another user. */
+/* For a command that root runs. New files go to the owner of their directory from now on. If the
+ * directory is closed to root, as on an NFS share that squashes root, the store also accesses it as
+ * its owner. The rest of the process stays root. This call accesses the directory. No effect on S3,
+ * or for another user. */
 void objstore_act_as_owner(struct objstore *store);
 
 /* The URL without trailing slashes. The store owns it. */

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -134,7 +135,7 @@ func TestRestoreDoesNotChooseAnEmptyCluster(t *testing.T) {
 	s.backUp()
 	s.Kill()
 
-	s.inside(s.first, "backup", "restore").Expect(t, 1, "(?s)"+history+".*choose with --history")
+	s.inside(s.first, "backup", "restore").Expect(t, 1, "(?s)"+history+".*choose with --history.*chorad backup list")
 	s.inside(s.first, "backup", "restore", "--history", history).Expect(t, 0, "")
 	s.startWith("saved")
 	s.put("newer")
@@ -160,7 +161,7 @@ func TestRestoreKeepsLaterRevocations(t *testing.T) {
 			lost := map[string]string{"backup": s.first.DataDir, "volume": strings.TrimPrefix(s.url, "file://")}
 			harness.Must(t, os.RemoveAll(lost[knownTo]))
 
-			s.inside(s.first, "snapshot", "restore", snapshot).Expect(t, 0, "lacks the revocation of app")
+			s.inside(s.first, "snapshot", "restore", snapshot).Expect(t, 0, "lacks the revocation of app.* Only if it should have access again")
 			harness.Must(t, s.Run())
 			s.first.Etcdctl("role", "list", root).Expect(t, 0, "revoked-client:app:")
 			s.first.Etcdctl("get", "k", "--user=app:secret").Expect(t, 2, "authentication failed")
@@ -243,4 +244,27 @@ func TestDoctorOfAnOldMemberNamesAnAbandonedRestore(t *testing.T) {
 	old := s.Members[1]
 	old.AwaitLog(t, "refused a peer")
 	run(t, nil, "doctor", "--endpoints", old.ClientURL).Expect(t, 3, "WARNING history on .*\n.*this restore was abandoned")
+}
+
+// A server in the image stays root if its user cannot read every object.
+func TestRootWritesToTheBackupForItsOwner(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	s := startSite(t, 1, autoRejoin)
+	s.put("saved")
+	s.backUp()
+	s.Kill()
+	dir := strings.TrimPrefix(s.url, "file://")
+	harness.Run(t, "chown", "-R", "2379:2380", dir).Expect(t, 0, "")
+	before := listTree(t, dir)
+
+	for _, command := range []string{"verify", "prune", "restore"} {
+		s.inside(s.first, "backup", command).Expect(t, 0, "")
+	}
+	if slices.Equal(listTree(t, dir), before) {
+		t.Fatal("the commands have written nothing")
+	}
+	harness.Run(t, "find", dir, "!", "-uid", "2379", "-o", "!", "-gid", "2380").Expect(t, 0, "^$")
 }

@@ -130,6 +130,7 @@ static int dir_create(struct objstore *store, const char *name,
 {
     struct dir_sink *sink = mem_zalloc(sizeof(*sink));
     const char *slash;
+    char *existing;
     int err;
 
     sink->base =
@@ -142,6 +143,7 @@ static int dir_create(struct objstore *store, const char *name,
     sink->upload = mem_printf("%s/" DIR_UPLOAD_PREFIX "%016" PRIx64 "%s",
                               sink->dir, random_u64(), slash + 1);
     objstore_dir_enter(store);
+    existing = file_nearest_existing(sink->dir);
     err = objstore_dir_check_root(store, msg);
     if (err == 0)
         err = file_make_dirs(sink->dir, msg);
@@ -151,7 +153,10 @@ static int dir_create(struct objstore *store, const char *name,
         if (sink->fd < 0)
             err = err_errno(msg, errno, "create %s", sink->path);
     }
+    if (err == 0)
+        objstore_dir_give(store, existing, sink->dir, sink->fd);
     objstore_dir_leave(store);
+    free(existing);
     if (err < 0) {
         dir_sink_close(&sink->base);
         /* Callers would take these two codes to mean that the object itself

@@ -14,6 +14,10 @@
  * affect only the calling thread, and do not nest. */
 void objstore_dir_enter(const struct objstore *store);
 void objstore_dir_leave(const struct objstore *store);
+/* After objstore_act_as_owner, gives the new `file`, and the new directories from `existing` down
+ * to `dir`, to the owner of `existing`. */
+void objstore_dir_give(const struct objstore *store, const char *existing,
+                       const char *dir, int file);
 
 /* Implements objstore_require_directory. */
 int objstore_dir_check_root(const struct objstore *store, struct errmsg *msg);

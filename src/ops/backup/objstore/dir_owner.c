@@ -1,4 +1,5 @@
-/* Lets root use a directory on a share that treats root as an anonymous user. */
+/* Lets a command that root runs use another user's directory: gives new files to that user, and
+ * acts as that user on a share that treats root as an anonymous one. */
 #include "dir.h"
 
 #include "chorad/base/file.h"
@@ -8,6 +9,7 @@
 #include <fcntl.h>
 #include <pwd.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/fsuid.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -26,6 +28,44 @@ void objstore_dir_leave(const struct objstore *store)
         return;
     (void)setfsuid(geteuid());
     (void)setfsgid(getegid());
+}
+
+/* Failures are ignored, because some file systems have no owners. */
+static void give_to_owner(int fd, const struct stat *owner)
+{
+    struct stat status;
+
+    if (fstat(fd, &status) == 0 && status.st_uid == 0)
+        (void)!fchown(fd, owner->st_uid, owner->st_gid);
+}
+
+void objstore_dir_give(const struct objstore *store, const char *existing,
+                       const char *dir, int file)
+{
+    struct stat owner;
+    char *made;
+    char *rest;
+    int at;
+
+    if (!store->gives_files || stat(existing, &owner) != 0 || owner.st_uid == 0)
+        return;
+    give_to_owner(file, &owner);
+    if (strncmp(dir, existing, strlen(existing)) != 0)
+        return;
+    made = mem_strdup(dir + strlen(existing));
+    at = open(existing, O_DIRECTORY | O_CLOEXEC);
+    for (const char *name = strtok_r(made, "/", &rest); name != NULL && at >= 0;
+         name = strtok_r(NULL, "/", &rest)) {
+        int below = openat(at, name, O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+        (void)close(at);
+        at = below;
+        if (at >= 0)
+            give_to_owner(at, &owner);
+    }
+    if (at >= 0)
+        (void)close(at);
+    free(made);
 }
 
 /* Returns whether the path is a directory that this user may not use. */
@@ -67,6 +107,7 @@ void objstore_act_as_owner(struct objstore *store)
 
     if (store->backend != &objstore_dir_backend || geteuid() != 0)
         return;
+    store->gives_files = true;
     visible = file_nearest_existing(store->location);
     if (is_closed_directory(AT_FDCWD, visible, &status) ||
         has_closed_folder(store->location, &status))

@@ -40,6 +40,7 @@ struct objstore {
     bool requires_directory;
     uid_t owner_uid; /* see objstore_act_as_owner; 0: the process's own user */
     gid_t owner_gid;
+    bool gives_files; /* to the owner of their directory */
     struct s3 *s3;
 };
 
