@@ -147,8 +147,9 @@ int location_choose_history(struct backup_location *location,
             msg, ERR_EXISTS,
             "%s has several histories, and none has replaced all the "
             "others: choose with --history, or move the folders of those that "
-            "you no longer need away. A running cluster has its history id in "
-            "its status",
+            "you no longer need away. \"chorad backup list\" shows the "
+            "times and revisions of each. If the cluster still runs, its "
+            "status has its history id",
             url);
     if (location->history->has_conflict)
         (void)fprintf(

@@ -41,9 +41,11 @@ void restore_print_kept(FILE *out, struct bytes role)
         out,
         "The restored point lacks the revocation of %s%s, so it is added.%s\n",
         is_client ? "" : "the peer ", name,
-        is_client ? " If that user has a password, run \"chorad app "
-                    "renew\" for a new one."
-                  : "");
+        is_client
+            ? " Its old credentials do not work. Only if it should have access "
+              "again "
+              "and has a password, run \"chorad app renew\" for a new one."
+            : "");
     free(name);
 }
 
