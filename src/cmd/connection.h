@@ -39,4 +39,9 @@ struct admin *tool_connection_admin(const struct tool_connection *connection);
 int tool_check_enforcement(struct admin *admin, const char *feature,
                            const char *what);
 
+#define TOOL_DEFAULT_PORT 2379
+
+/* Returns whether that port of 127.0.0.1 accepts connections. */
+bool tool_default_port_is_open(void);
+
 #endif

@@ -215,13 +215,11 @@ static bool settings_name_cluster_dir(const struct member_settings *member)
            env_list_get(&member->file_variables, "ETCD_CLUSTER_DIR") != NULL;
 }
 
-#define DEFAULT_ENDPOINT_PORT 2379
-
-static bool default_port_is_open(void)
+bool tool_default_port_is_open(void)
 {
     int fd;
 
-    if (managed_dial("127.0.0.1", DEFAULT_ENDPOINT_PORT, &fd, NULL) < 0)
+    if (managed_dial("127.0.0.1", TOOL_DEFAULT_PORT, &fd, NULL) < 0)
         return false;
     (void)close(fd);
     return true;
@@ -237,7 +235,7 @@ int tool_connection_find_host(struct tool_connection *connection,
 
     if (code != EXIT_OK || !may_use_host(connection, options) ||
         (!settings_name_cluster_dir(options->member) &&
-         default_port_is_open()) ||
+         tool_default_port_is_open()) ||
         access(MANAGED_DEFAULT_DIR "/admin.key", R_OK) != 0)
         return code;
     url = managed_host_read(MANAGED_DEFAULT_DIR, &host, NULL) == 0

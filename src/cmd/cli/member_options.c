@@ -2,6 +2,8 @@
 #include "cmd/member_settings.h"
 
 #include "chorad/base/file.h"
+#include "chorad/data_dir.h"
+#include "chorad/store.h"
 #include "cmd/connection.h"
 
 #include <libgen.h>
@@ -138,6 +140,30 @@ static void complete_tls_connection(struct completion *c)
         c->options->member_access = found;
 }
 
+static bool runs_at_default_port(const struct config *config)
+{
+    const struct url_list *urls = &config->listen_client_urls;
+    bool has_port = false;
+    int lock = -1;
+
+    for (size_t i = 0; i < urls->n; i++)
+        has_port |= urls->items[i].port == TOOL_DEFAULT_PORT;
+    if (has_port &&
+        store_lock_shared(data_path(config->data_dir, DATA_STORE).text, &lock,
+                          NULL) == ERR_BUSY)
+        return true;
+    if (lock >= 0)
+        (void)close(lock);
+    return false;
+}
+
+/* A host's settings file applies to every process there, including scripts for another server. */
+static bool is_default_endpoint_foreign(const struct completion *c)
+{
+    return c->member->file_variables.count > 0 && tool_default_port_is_open() &&
+           !runs_at_default_port(c->config);
+}
+
 /* The endpoint and the TLS files are taken only together, so that the member's certificate never
  * goes to another server. */
 static void complete_connection(struct completion *c)
@@ -150,7 +176,7 @@ static void complete_connection(struct completion *c)
     if (options->endpoints != tool_default_endpoints ||
         options->cluster.dir != NULL || is_given(options->cacert) ||
         is_given(options->cert) || is_given(options->key) ||
-        options->insecure_skip_tls_verify)
+        options->insecure_skip_tls_verify || is_default_endpoint_foreign(c))
         return;
     if (plain == NULL || is_given(c->config->cluster_dir))
         complete_tls_connection(c);

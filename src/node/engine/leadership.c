@@ -253,7 +253,7 @@ bool engine_campaign_alone(struct engine *engine)
     /* Wait until all committed entries are applied: they may add other voters. */
     if (engine->leadership.campaigned || engine_ends(engine) ||
         engine->raft == NULL || !engine_is_sole_voter(engine) ||
-        engine->leader != RAFT_NONE || !engine_may_campaign(engine) ||
+        engine->leader != RAFT_NONE || engine->defers_self_election ||
         engine->applied < atomic_load(&engine->status.commit))
         return false;
     engine->leadership.campaigned = true;

@@ -69,10 +69,11 @@ struct restore_announcer *restore_announcer_start(
     struct identity identity;
     int stop_fd;
 
+    if (!config->follows_restores || config->initial_peer_urls == NULL)
+        return NULL;
     (void)identity_read_file(data_path(config->data_dir, DATA_STORE).text, 0,
                              &identity, NULL);
-    if (!config->follows_restores || config->initial_peer_urls == NULL ||
-        identity.restored_ms == 0 || identity.history != 0)
+    if (identity.restored_ms == 0 || identity.history != 0)
         return NULL;
     stop_fd = eventfd(0, EFD_CLOEXEC);
     if (stop_fd < 0)
