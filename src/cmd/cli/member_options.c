@@ -3,6 +3,7 @@
 
 #include "chorad/base/file.h"
 #include "chorad/data_dir.h"
+#include "chorad/managed.h"
 #include "chorad/store.h"
 #include "cmd/connection.h"
 
@@ -140,28 +141,38 @@ static void complete_tls_connection(struct completion *c)
         c->options->member_access = found;
 }
 
-static bool runs_at_default_port(const struct config *config)
+/* The lock is tried only while the port is open, or it could keep the member from starting. */
+static bool serves_at(const struct config *config, const struct url *url)
 {
-    const struct url_list *urls = &config->listen_client_urls;
-    bool has_port = false;
-    int lock = -1;
+    int fd;
+    int err;
 
-    for (size_t i = 0; i < urls->n; i++)
-        has_port |= urls->items[i].port == TOOL_DEFAULT_PORT;
-    if (has_port &&
-        store_lock_shared(data_path(config->data_dir, DATA_STORE).text, &lock,
-                          NULL) == ERR_BUSY)
-        return true;
-    if (lock >= 0)
-        (void)close(lock);
-    return false;
+    if (url_is_unix(url) ||
+        managed_dial(url->host[0] != '\0' ? url->host : "127.0.0.1", url->port,
+                     &fd, NULL) < 0)
+        return false;
+    (void)close(fd);
+    err = store_lock_shared(data_path(config->data_dir, DATA_STORE).text, &fd,
+                            NULL);
+    if (fd >= 0)
+        (void)close(fd);
+    return err == ERR_BUSY;
 }
 
-/* A host's settings file applies to every process there, including scripts for another server. */
-static bool is_default_endpoint_foreign(const struct completion *c)
+/* A host's settings file applies to every process there, including scripts for another server at
+ * the default endpoint. It gives the endpoint only if its member serves and no such server does. */
+static bool keeps_default_endpoint(const struct completion *c)
 {
-    return c->member->file_variables.count > 0 && tool_default_port_is_open() &&
-           !runs_at_default_port(c->config);
+    const struct url_list *urls = &c->config->listen_client_urls;
+
+    if (c->member->file_variables.count == 0)
+        return false;
+    for (size_t i = 0; i < urls->n; i++)
+        if ((urls->items[i].port == TOOL_DEFAULT_PORT ||
+             !tool_default_port_is_open()) &&
+            serves_at(c->config, &urls->items[i]))
+            return false;
+    return true;
 }
 
 /* The endpoint and the TLS files are taken only together, so that the member's certificate never
@@ -176,7 +187,7 @@ static void complete_connection(struct completion *c)
     if (options->endpoints != tool_default_endpoints ||
         options->cluster.dir != NULL || is_given(options->cacert) ||
         is_given(options->cert) || is_given(options->key) ||
-        options->insecure_skip_tls_verify || is_default_endpoint_foreign(c))
+        options->insecure_skip_tls_verify || keeps_default_endpoint(c))
         return;
     if (plain == NULL || is_given(c->config->cluster_dir))
         complete_tls_connection(c);
