@@ -63,6 +63,8 @@
 
 #define IDENTITY_MEMBERS_MAX 64
 #define IDENTITY_TEXT_MAX 4096
+/* For `restored_ms`: a peer has newer data. Every other restore is later than this time. */
+#define IDENTITY_RESTORE_ABANDONED 1
 
 struct identity_entry {
     uint64_t member;

@@ -99,12 +99,9 @@ static int open_parts(struct node *node, struct errmsg *msg)
     /* The uploader is opened first, so that a startup with an invalid backup
      * flag creates no WAL or store. */
     int err = uploader_open(&node->uploader, &node->members, msg);
-    struct restore_announcer *announcer =
-        restore_announcer_start(&node->config);
 
     if (err == 0)
         err = startup_run(&node->startup, &start, msg);
-    restore_announcer_stop(announcer);
     if (err == 0)
         err = auditor_open(&node->auditor, msg);
     if (err == 0) {

@@ -33,6 +33,7 @@ static void announce_to(const struct restore_announcer *announcer,
     const struct node_config *config = announcer->config;
     const struct member_view view = {
         .identity = announcer->identity,
+        .is_opening = true,
         .idle_ms = MAX(compare_age_ms(announcer->identity.restored_ms,
                                       clock_wall_ns() / NS_PER_MS),
                        1)};
@@ -73,7 +74,8 @@ struct restore_announcer *restore_announcer_start(
         return NULL;
     (void)identity_read_file(data_path(config->data_dir, DATA_STORE).text, 0,
                              &identity, NULL);
-    if (identity.restored_ms == 0 || identity.history != 0)
+    if (identity.restored_ms <= IDENTITY_RESTORE_ABANDONED ||
+        identity.history != 0)
         return NULL;
     stop_fd = eventfd(0, EFD_CLOEXEC);
     if (stop_fd < 0)

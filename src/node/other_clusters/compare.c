@@ -78,7 +78,7 @@ static bool outdates_restore(const struct member_view *own,
 bool compare_announces_restore(const struct member_view *own,
                                const struct member_view *caller)
 {
-    return caller->member_id == 0 && is_unused_restore(caller) &&
+    return caller->is_opening && is_unused_restore(caller) &&
            own->idle_ms > caller->idle_ms;
 }
 
@@ -86,8 +86,8 @@ enum comparison compare_members(const struct member_view *own,
                                 const struct member_view *caller,
                                 const struct compare_facts *facts)
 {
-    if (own->identity.restored_ms != 0 && facts->unstarted_id != 0 &&
-        !has_joined(own, caller, facts)) {
+    if (own->identity.restored_ms > IDENTITY_RESTORE_ABANDONED &&
+        facts->unstarted_id != 0 && !has_joined(own, caller, facts)) {
         bool precedes = precedes_restore(own, caller, facts);
 
         if (precedes && caller->follows_restores)

@@ -41,6 +41,7 @@ struct member_view {
     bool has_leader;
     bool has_empty_log;
     bool follows_restores;
+    bool is_opening; /* see announce.c */
     bool
         lists_recipient; /* its membership has the URL to which it sends this view */
 };

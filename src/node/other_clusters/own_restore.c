@@ -10,7 +10,9 @@ void others_abandon_restore(struct other_clusters *others, const char *url)
 {
     struct standing *standing = others->members->standing;
 
-    if (standing_identity(standing)->restored_ms == 0 || others->had_leader)
+    if (standing_identity(standing)->restored_ms <=
+            IDENTITY_RESTORE_ABANDONED ||
+        others->had_leader)
         return;
     log_error(
         "this restore was abandoned, because another member has written its "
@@ -21,8 +23,7 @@ void others_abandon_restore(struct other_clusters *others, const char *url)
                 "members, restore again, and start all members together. "
                 "To keep them, stop this member, move its "
                 "data away and start it, so that it rejoins"));
-    metric_set(others->restore_abandoned, 1);
-    standing_end_restore(standing);
+    standing_abandon_restore(standing);
 }
 
 void others_check_own_restore(struct other_clusters *others, uint64_t now_ns)
@@ -31,9 +32,15 @@ void others_check_own_restore(struct other_clusters *others, uint64_t now_ns)
     size_t n;
     const struct cluster_member *listed =
         cluster_members(members->domain->cluster, &n);
+    uint64_t restored_ms = standing_identity(members->standing)->restored_ms;
+    bool is_abandoned = restored_ms == IDENTITY_RESTORE_ABANDONED;
     size_t started = 0;
 
-    if (n == 0 || standing_identity(members->standing)->restored_ms == 0)
+    metric_set(others->restore_abandoned, is_abandoned);
+    /* A recovery, or a quorum of the others, has continued with this data after all. */
+    if (is_abandoned && others->had_leader)
+        standing_end_restore(members->standing);
+    if (n == 0 || restored_ms == 0 || is_abandoned)
         return;
     for (size_t i = 0; i < n; i++)
         started += listed[i].client_urls[0] != NULL;

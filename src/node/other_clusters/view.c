@@ -21,10 +21,11 @@ char *member_view_format(const struct member_view *view,
                "\",\"memberID\":%" PRId64 ",\"clusterID\":%" PRId64
                ",\"idleMs\":%" PRId64
                ",\"hasLeader\":%d,\"hasEmptyLog\":%d,\"followsRestores\":%d"
-               ",\"listsRecipient\":%d,%s",
+               ",\"listsRecipient\":%d,\"isOpening\":%d,%s",
                (int64_t)view->member_id, (int64_t)view->cluster_id,
                (int64_t)view->idle_ms, view->has_leader, view->has_empty_log,
-               view->follows_restores, view->lists_recipient, member + 1);
+               view->follows_restores, view->lists_recipient, view->is_opening,
+               member + 1);
     buf_append(&text, "", 1);
     free(member);
     return (char *)text.data;
@@ -44,6 +45,7 @@ int member_view_parse(struct bytes text, struct member_view *view)
         .has_leader = json_int64(object, "hasLeader") != 0,
         .has_empty_log = json_int64(object, "hasEmptyLog") != 0,
         .follows_restores = json_int64(object, "followsRestores") != 0,
+        .is_opening = json_int64(object, "isOpening") != 0,
         .lists_recipient = json_int64(object, "listsRecipient") != 0,
     };
     if (identity != NULL &&

@@ -189,7 +189,7 @@ static bool read_peer_identity(struct standing *standing, uint64_t from,
         return true;
     note_conflict(standing, peer);
     /* A restore explains the conflict, which ends when the old member follows it. */
-    if (standing->identity.restored_ms != 0 ||
+    if (standing->identity.restored_ms > IDENTITY_RESTORE_ABANDONED ||
         (peer->restored_ms != 0 && standing->awaits_peers))
         return false;
     metric_inc(standing->conflicts);

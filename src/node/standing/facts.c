@@ -11,7 +11,9 @@ struct standing_facts standing_facts(const struct standing *standing)
         .awaits_founders = identity_awaited(&standing->identity) != 0,
         .awaits_admission = standing->awaits_admission,
         .awaits_own_url = standing->own_url.awaited,
-        .awaits_peers = standing->awaits_peers,
+        .awaits_peers =
+            standing->awaits_peers ||
+            standing->identity.restored_ms == IDENTITY_RESTORE_ABANDONED,
         .wal_unchecked = standing->identity.wal_unchecked,
         .loss_suspected = standing->loss_claim.term != 0,
         .lost_entries = standing->lost_entries,

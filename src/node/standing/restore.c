@@ -19,6 +19,13 @@ int standing_note_idle(struct standing *standing, struct identity_idle idle,
     return standing_save_identity(standing, msg);
 }
 
+void standing_abandon_restore(struct standing *standing)
+{
+    standing->identity.restored_ms = IDENTITY_RESTORE_ABANDONED;
+    standing->identity_changed = true;
+    standing_save_identity_later(standing);
+}
+
 void standing_end_restore(struct standing *standing)
 {
     standing->identity.restored_ms = 0;

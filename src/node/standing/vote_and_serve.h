@@ -12,8 +12,8 @@ struct standing_facts {
     bool awaits_admission; /* the leader's identity, during a rejoin */
     bool awaits_own_url;   /* the first result of the check for a copy */
 
-    bool
-        awaits_peers; /* one of them may have been restored; it delays only votes */
+    /* A peer may have been restored, or its own restore was abandoned. It does not vote. */
+    bool awaits_peers;
 
     /* Its WAL. */
     bool wal_unchecked;  /* no store showed how far it must reach */

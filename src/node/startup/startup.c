@@ -240,6 +240,12 @@ static int conclude_startup(struct boot *boot, const struct startup_row *row,
     return err < 0 ? err : boot_open_raft(boot, row->action, msg);
 }
 
+static void stop_announcing(struct boot *boot)
+{
+    restore_announcer_stop(boot->announcer);
+    boot->announcer = NULL;
+}
+
 static int decide_until_done(struct boot *boot, struct errmsg *msg)
 {
     int err = 0;
@@ -247,6 +253,9 @@ static int decide_until_done(struct boot *boot, struct errmsg *msg)
     while (err == 0) {
         const struct startup_row *row = startup_decide(&boot->facts);
 
+        /* The peers must not wait for a restored member that needs them. */
+        if (row->action != ACTION_RUN)
+            stop_announcing(boot);
         if (row->action == ACTION_ASK)
             boot_ask_peers(boot);
         else if (row->action == ACTION_LIST_BACKUP)
@@ -293,6 +302,7 @@ int startup_run(struct startup *startup, struct cluster_start *start,
     startup->snapshotter->dir =
         mem_strdup(data_path(config->data_dir, DATA_SNAP).text);
     boot.wal_modified_ms = wal_modified_ms(startup->wal_dir);
+    boot.announcer = restore_announcer_start(config);
     err = snap_dir_find(config->data_dir, &boot.is_snap_removed, msg);
     if (err == 0)
         err = data_dir_sync(config->data_dir, msg);
@@ -310,6 +320,7 @@ int startup_run(struct startup *startup, struct cluster_start *start,
         snap_dir_mark(config->data_dir);
     if (err < 0 && err != ERR_AGAIN)
         boot_remove_new_store(&boot);
+    stop_announcing(&boot);
     wal_contents_close(&boot.log);
     cluster_start_close(&boot.saved);
     cluster_list_close(&boot.report.members);

@@ -229,3 +229,40 @@ func TestAnEmptiedMemberDoesNotReviveAStaleRestore(t *testing.T) {
 		t.Fatalf("the abandoned restore accepts writes\n%s", emptied.LogTail(30))
 	}
 }
+
+// An added member joins any cluster that expects it.
+func TestAnAbandonedRestoreElectsNoLeader(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	restored, joiner, survivor := s.Members[0], s.Members[1], s.Members[2]
+	s.restore(restored)
+	s.launch(joiner, survivor)
+	put(t, survivor, "newest")
+	s.launch(restored)
+	harness.Await(t, "the record of the abandoned restore", func() bool {
+		text, err := os.ReadFile(filepath.Join(restored.DataDir, "member", "wal", "identity"))
+		return err == nil && strings.Contains(string(text), " restored-ms=1 ")
+	})
+	s.stop()
+	empty(t, joiner)
+	joiner.Existing = true
+	s.launch(restored)
+	harness.Await(t, "the gauge after a restart", func() bool { return hasMetric(restored, "chorad_restore_abandoned 1") })
+	s.launch(joiner)
+	if restored.Etcdctl("--command-timeout=9s", "put", "stale", "v").Code == 0 {
+		t.Fatalf("the abandoned restore accepts writes\n%s", restored.LogTail(30))
+	}
+	s.stop()
+	s.restore(restored)
+	s.launch(s.Members...)
+	s.requireKeys("kept", s.Members...)
+}
+
+func TestARestoredMemberThatCannotStartBlocksNoElection(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	s.restore(s.Members[0])
+	harness.Must(t, os.RemoveAll(filepath.Join(s.Members[0].DataDir, "member", "wal")))
+	s.launch(s.Members...)
+	s.requireKeys("kept later", s.Members[1:]...)
+}
