@@ -174,8 +174,12 @@ func TestHungDisk(t *testing.T) {
 	harness.Must(t, syscall.Mkfifo(path+".pipe", 0o600))
 	harness.Must(t, os.Rename(path+".pipe", path))
 	client := connect(t, s)
-	mustPutMany(t, client, strings.Repeat("k", 1000), 12_000)
-	s.AwaitLog(t, "the audit log is losing lines, because its disk is too slow")
+	// The queue of 8 MiB fills only with the lines that follow the blocked write.
+	const warning = "the audit log is losing lines, because its disk is too slow"
+	for round := 0; round < 10 && !strings.Contains(s.Log(), warning); round++ {
+		mustPutMany(t, client, strings.Repeat("k", 1000), 4000)
+	}
+	s.AwaitLog(t, warning)
 	if !regexp.MustCompile(`chorad_audit_dropped_lines_total\{kind="puts"\} [1-9]`).MatchString(httpCall(t, s, "/metrics", "")) {
 		t.Error("no dropped line is counted")
 	}
