@@ -20,5 +20,5 @@ add_custom_command(TARGET chorad_sim PRE_LINK
   COMMAND_EXPAND_LISTS)
 target_link_options(chorad_sim PRIVATE -Wl,@${sim_wraps})
 
-target_link_libraries(chorad_sim PRIVATE services cmd_backup cmd_recover cmd_snapshot node
+target_link_libraries(chorad_sim PRIVATE services cmd_backup cmd_recover cmd_restore cmd_snapshot node
   -Wl,--whole-archive ${LMDB_ARCHIVE} -Wl,--no-whole-archive chorad_warnings)

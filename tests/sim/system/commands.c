@@ -8,6 +8,7 @@
 #include "chorad/snapshot.h"
 #include "cmd/backup.h"
 #include "cmd/recover/internal.h"
+#include "cmd/restore_commands.h"
 #include "cmd/snapshot.h"
 #include "faults/volume.h"
 #include "node/internal.h"
@@ -186,7 +187,7 @@ static void use_snapshot(struct invocation *restore)
 {
     static char *args[] = {snapshot_path};
 
-    restore->run = restore_run;
+    restore->run = snapshot_restore_run;
     restore->options.skip_hash_check = true;
     restore->options.args = args;
     restore->options.n_args = 1;
