@@ -2,6 +2,7 @@
 #include "commands.h"
 
 #include "backup/backup.h"
+#include "chorad/app.h"
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
@@ -182,6 +183,17 @@ int64_t command_save_snapshot(struct life *life)
 }
 
 /* ---- restores ----------------------------------------------------------- */
+
+/* The simulated disk has no owners. The server's function would link the real transport. */
+int app_return_data(const char *data_dir, const char *wal_dir,
+                    const char *existing, struct errmsg *msg)
+{
+    (void)data_dir;
+    (void)wal_dir;
+    (void)existing;
+    (void)msg;
+    return 0;
+}
 
 static void use_snapshot(struct invocation *restore)
 {
