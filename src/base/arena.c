@@ -104,6 +104,14 @@ char *arena_strdup(struct arena *arena, const char *text)
     return arena_dup(arena, text, strlen(text) + 1);
 }
 
+char *arena_take_string(struct arena *arena, char *text)
+{
+    char *copy = arena_strdup(arena, text);
+
+    free(text);
+    return copy;
+}
+
 static void free_blocks(struct arena_block *block)
 {
     while (block != NULL) {

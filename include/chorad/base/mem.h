@@ -99,6 +99,8 @@ void *arena_alloc(struct arena *arena, size_t size);
 void *arena_zalloc(struct arena *arena, size_t size);
 void *arena_dup(struct arena *arena, const void *data, size_t len);
 char *arena_strdup(struct arena *arena, const char *text);
+/* Returns a copy of `text`, and frees the original. */
+char *arena_take_string(struct arena *arena, char *text);
 /* Frees all allocations, but keeps one block for reuse. */
 void arena_reset(struct arena *arena);
 void arena_close(struct arena *arena);

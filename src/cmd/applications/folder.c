@@ -24,7 +24,7 @@ static const char *folder_path(struct app_session *s,
                                const struct app_folder *folder,
                                const char *file)
 {
-    return app_keep(s, mem_printf("%s/%s", folder->dir, file));
+    return arena_take_string(&s->arena, mem_printf("%s/%s", folder->dir, file));
 }
 
 /* ---- reading ---- */
@@ -38,8 +38,9 @@ static int read_text_file(struct app_session *s, const char *path,
     struct bytes line = trim_text(bytes_of(text.data, text.len));
 
     *out = err < 0 ? NULL
-                   : app_keep(s, mem_printf("%.*s", (int)line.len,
-                                            (const char *)line.data));
+                   : arena_take_string(&s->arena,
+                                       mem_printf("%.*s", (int)line.len,
+                                                  (const char *)line.data));
     buf_close(&text);
     return err == ERR_NOTFOUND ? 0 : err;
 }
@@ -120,7 +121,7 @@ int app_folder_read(struct app_session *s, struct app_folder *folder)
 static int write_text_file(struct app_session *s, const char *path,
                            const char *line, mode_t mode)
 {
-    const char *text = app_keep(s, mem_printf("%s\n", line));
+    const char *text = arena_take_string(&s->arena, mem_printf("%s\n", line));
 
     return file_write_atomic(path, text, strlen(text), mode, &s->msg);
 }
@@ -224,9 +225,9 @@ static bool has_tls_scheme(const char *url)
 
 static const char *end_url_list(struct app_session *s, struct buf *list)
 {
-    const char *text =
-        app_keep(s, mem_printf("%.*s", (int)list->len,
-                               list->len > 0 ? (const char *)list->data : ""));
+    const char *text = arena_take_string(
+        &s->arena, mem_printf("%.*s", (int)list->len,
+                              list->len > 0 ? (const char *)list->data : ""));
 
     buf_close(list);
     return text;

@@ -58,8 +58,9 @@ int app_host_default_folder(struct app_session *s, const char **out)
                                         "--out",
                        dir);
     relative = path_below(s, ".", dir);
-    *out = app_keep(
-        s, mem_printf("%s/%s", relative != NULL ? relative : dir, s->name));
+    *out = arena_take_string(
+        &s->arena,
+        mem_printf("%s/%s", relative != NULL ? relative : dir, s->name));
     return 0;
 }
 
@@ -83,7 +84,7 @@ int app_host_refuse_links(struct app_session *s, const char *path)
 
         if (path[len] != '/' && path[len] != '\0')
             continue;
-        part = app_keep(s, mem_printf("%.*s", (int)len, path));
+        part = arena_take_string(&s->arena, mem_printf("%.*s", (int)len, path));
         if (is_link_of_host(s, dir, part))
             return err_set(
                 &s->msg, ERR_INVALID,
@@ -143,7 +144,8 @@ static bool find_host_user(struct app_session *s, const char *dir,
                            struct stat *owner)
 {
     return (stat(dir, owner) == 0 && owner->st_uid != 0) ||
-           (stat(app_keep(s, mem_printf("%s/..", dir)), owner) == 0 &&
+           (stat(arena_take_string(&s->arena, mem_printf("%s/..", dir)),
+                 owner) == 0 &&
             owner->st_uid != 0);
 }
 
@@ -167,7 +169,7 @@ void app_host_give_folder(struct app_session *s,
         struct stat st;
 
         rest = dirname(rest);
-        path = app_keep(s, mem_printf("%s/%s", dir, rest));
+        path = arena_take_string(&s->arena, mem_printf("%s/%s", dir, rest));
         if (lstat(path, &st) == 0 && st.st_uid == 0 &&
             lchown(path, owner.st_uid, owner.st_gid) != 0)
             err = err_errno(&msg, errno, "%s", path);

@@ -37,8 +37,6 @@ int app_session_run(const struct options *options,
 /* Prints "Warning: ", the text and a line break. The command then exits with EXIT_DAMAGED. */
 void app_warn(struct app_session *s, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Moves the malloc'ed text into the arena. */
-const char *app_keep(struct app_session *s, char *text);
 /* Sets *out to another user that has the role with the application's name, or to NULL. */
 int app_find_sharer(struct app_session *s, const char **out);
 

@@ -140,8 +140,8 @@ static void print_folder(const struct issuer *is)
 {
     struct app_session *s = is->s;
     const struct app_folder *folder = &is->folder;
-    const char *dir =
-        app_keep(s, quote_shell_text(bytes_of_string(folder->dir)));
+    const char *dir = arena_take_string(
+        &s->arena, quote_shell_text(bytes_of_string(folder->dir)));
     char until[UTC_TEXT_SIZE];
 
     (void)printf("The folder %s %s ", dir,
@@ -261,10 +261,11 @@ static void print_access(struct app_session *s, uint64_t limit_bytes,
     for (size_t i = 0; i < prefixes->count; i++)
         (void)printf(
             "%s %s", i > 0 ? "," : "",
-            app_keep(s, quote_shell_text(bytes_of_string(prefixes->items[i]))));
+            arena_take_string(&s->arena, quote_shell_text(bytes_of_string(
+                                             prefixes->items[i]))));
     if (s->options->limit != NULL)
         (void)printf(", with a limit of %s%s",
-                     app_keep(s, size_text(limit_bytes)),
+                     arena_take_string(&s->arena, size_text(limit_bytes)),
                      prefixes->count > 1 ? " each" : "");
     (void)puts(
         other_grants > 0

@@ -131,8 +131,8 @@ static const char *certificate_cell(struct app_session *s,
         return "unknown since a restore";
     if (strcmp(state, "untrusted") == 0)
         return "of another CA (renew)";
-    return app_keep(
-        s,
+    return arena_take_string(
+        &s->arena,
         mem_printf(
             "%s %.10s%s", strcmp(state, "expired") == 0 ? state : "until",
             utc_format(until, (int64_t)item->credentials.certificate.until_s),
@@ -144,16 +144,22 @@ static void print_range_cells(struct app_session *s,
 {
     (void)printf(
         "%7s  %7s  %-9s  %s",
-        range->has_usage ? app_keep(s, size_text(range->used_bytes)) : "-",
-        range->has_limit ? app_keep(s, size_text(range->limit_bytes)) : "-",
-        range->access, app_keep(s, quote_shell_text(range->key)));
+        range->has_usage
+            ? arena_take_string(&s->arena, size_text(range->used_bytes))
+            : "-",
+        range->has_limit
+            ? arena_take_string(&s->arena, size_text(range->limit_bytes))
+            : "-",
+        range->access,
+        arena_take_string(&s->arena, quote_shell_text(range->key)));
     if (range->end.len == 0)
         (void)printf(" (one key)");
     else if (!range->is_prefix && range->end.len == 1 &&
              range->end.data[0] == 0)
         (void)printf(" and all later keys");
     else if (!range->is_prefix)
-        (void)printf(" to %s", app_keep(s, quote_shell_text(range->end)));
+        (void)printf(" to %s", arena_take_string(&s->arena,
+                                                 quote_shell_text(range->end)));
     (void)putchar('\n');
 }
 
@@ -169,9 +175,11 @@ static void print_application_table(const struct listing *listing)
     for (size_t i = 0; i < listing->count; i++) {
         const struct listed_application *item = &listing->items[i];
 
-        (void)printf("%-*s  %-24s  ", width,
-                     app_keep(s, quote_shell_text(bytes_of_string(item->name))),
-                     certificate_cell(s, item));
+        (void)printf(
+            "%-*s  %-24s  ", width,
+            arena_take_string(&s->arena,
+                              quote_shell_text(bytes_of_string(item->name))),
+            certificate_cell(s, item));
         if (item->count == 0)
             (void)printf("%7s  %7s  none\n", "-", "-");
         for (size_t k = 0; k < item->count; k++) {

@@ -11,14 +11,6 @@
 /* Leaves space in a role's name for the rest of a record. */
 #define NAME_BYTES_MAX 400
 
-const char *app_keep(struct app_session *s, char *text)
-{
-    const char *copy = arena_strdup(&s->arena, text);
-
-    free(text);
-    return copy;
-}
-
 void app_warn(struct app_session *s, const char *format, ...)
 {
     va_list arguments;
@@ -47,8 +39,8 @@ int app_find_sharer(struct app_session *s, const char **out)
             continue;
         err = admin_user_roles(s->admin, users.items[i], &roles, &s->msg);
         if (admin_names_have(&roles, s->name))
-            *out =
-                app_keep(s, quote_shell_text(bytes_of_string(users.items[i])));
+            *out = arena_take_string(
+                &s->arena, quote_shell_text(bytes_of_string(users.items[i])));
         if (err == ERR_USER_NOT_FOUND)
             err = 0;
     }
@@ -76,7 +68,8 @@ static int read_named_user(struct app_session *s)
 {
     int err = admin_user_roles(s->admin, s->name, &s->user_roles, &s->msg);
 
-    s->shown = app_keep(s, quote_shell_text(bytes_of_string(s->name)));
+    s->shown = arena_take_string(&s->arena,
+                                 quote_shell_text(bytes_of_string(s->name)));
     s->has_user = err == 0;
     s->credentials =
         admin_find_credentials(&s->roles, bytes_of_string(s->name));

@@ -83,7 +83,8 @@ static int revoke_application(struct app_session *s)
         s->connection.config.cert_file != NULL)
         (void)printf(
             "A new certificate from your own CA needs OU=%s in its subject.\n",
-            app_keep(s, revocation_unit(s->credentials.revocation)));
+            arena_take_string(&s->arena,
+                              revocation_unit(s->credentials.revocation)));
     return 0;
 }
 
@@ -124,7 +125,7 @@ static void print_remaining_limits(struct app_session *s,
         if (admin_find_space_limit(&s->roles, key, &limit_bytes))
             (void)printf("A limit stays too. To remove it, run: chorad space "
                          "limit %s none\n",
-                         app_keep(s, quote_shell_text(key)));
+                         arena_take_string(&s->arena, quote_shell_text(key)));
     }
 }
 

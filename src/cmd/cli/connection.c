@@ -99,22 +99,15 @@ int tool_connection_init(struct tool_connection *connection,
 
 /* ---- the member on this host ---- */
 
-static const char *keep_setting(struct tool_connection *connection, char *text)
-{
-    const char *copy = arena_strdup(&connection->arena, text);
-
-    free(text);
-    return copy;
-}
-
 static void use_admin_files(struct tool_connection *connection, const char *dir,
                             struct client_config *config)
 {
-    config->ca_file = keep_setting(connection, mem_printf("%s/ca.pem", dir));
+    config->ca_file =
+        arena_take_string(&connection->arena, mem_printf("%s/ca.pem", dir));
     config->cert_file =
-        keep_setting(connection, mem_printf("%s/admin.pem", dir));
+        arena_take_string(&connection->arena, mem_printf("%s/admin.pem", dir));
     config->key_file =
-        keep_setting(connection, mem_printf("%s/admin.key", dir));
+        arena_take_string(&connection->arena, mem_printf("%s/admin.key", dir));
     config->skip_verify = false;
 }
 
@@ -130,8 +123,8 @@ static void try_admin_files(struct tool_connection *connection)
         .response_type = &etcdserverpb__status_response__descriptor,
         .timeout_ns = connection->timeout_ns,
         .arena = &connection->arena};
-    const char *url = keep_setting(
-        connection, mem_printf("https://%s", tool_default_endpoints));
+    const char *url = arena_take_string(
+        &connection->arena, mem_printf("https://%s", tool_default_endpoints));
     struct client_config config = {
         .endpoints = &url, .n_endpoints = 1, .no_retry = true};
     ProtobufCMessage *response;
@@ -151,7 +144,8 @@ static void try_admin_files(struct tool_connection *connection)
 static int use_member_in(struct tool_connection *connection, const char *root,
                          struct errmsg *msg)
 {
-    const char *dir = keep_setting(connection, mem_printf("%s/cluster", root));
+    const char *dir =
+        arena_take_string(&connection->arena, mem_printf("%s/cluster", root));
     struct client_config *config = &connection->config;
     struct managed_host host;
     int err = managed_host_read(dir, &host, msg);
@@ -165,7 +159,9 @@ static int use_member_in(struct tool_connection *connection, const char *root,
                                             : "run this as root");
     return split_endpoints(
         connection,
-        keep_setting(connection, managed_url(host.address, host.port)), msg);
+        arena_take_string(&connection->arena,
+                          managed_url(host.address, host.port)),
+        msg);
 }
 
 /* Compares pointers: a value that did not come from a flag is NULL, the default
@@ -242,7 +238,8 @@ int tool_connection_find_host(struct tool_connection *connection,
               ? managed_url(host.address, host.port)
               : mem_printf("https://%s", tool_default_endpoints);
     use_admin_files(connection, MANAGED_DEFAULT_DIR, &connection->config);
-    (void)split_endpoints(connection, keep_setting(connection, url), NULL);
+    (void)split_endpoints(connection,
+                          arena_take_string(&connection->arena, url), NULL);
     return EXIT_OK;
 }
 

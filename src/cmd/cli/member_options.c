@@ -20,18 +20,10 @@ struct completion {
     struct buf taken; /* describes each value, after ", " */
 };
 
-static const char *keep_text(struct completion *c, char *text)
-{
-    const char *copy = arena_strdup(c->arena, text);
-
-    free(text);
-    return copy;
-}
-
 static const char *path_in(struct completion *c, const char *dir,
                            const char *name)
 {
-    return keep_text(c, mem_printf("%s/%s", dir, name));
+    return arena_take_string(c->arena, mem_printf("%s/%s", dir, name));
 }
 
 static const char *path_beside(struct completion *c, const char *file,
@@ -84,9 +76,9 @@ static const char *local_url(struct completion *c, const struct url *listened)
     if (host[0] != '\0' && strcmp(host, "0.0.0.0") != 0 &&
         strcmp(host, "::") != 0)
         return listened->text;
-    return keep_text(c, mem_printf("http%s://127.0.0.1:%d",
-                                   url_has_tls(listened) ? "s" : "",
-                                   listened->port));
+    return arena_take_string(
+        c->arena, mem_printf("http%s://127.0.0.1:%d",
+                             url_has_tls(listened) ? "s" : "", listened->port));
 }
 
 /* The certificate that a managed member has issued itself is valid for the loopback address,

@@ -28,12 +28,11 @@ struct examined_host {
 /* Frees `text`, and returns a copy that is safe on a terminal. */
 static const char *keep_printable(struct arena *arena, char *text)
 {
-    char *copy = arena_strdup(arena, text);
+    char *copy = arena_take_string(arena, text);
 
     for (char *c = copy; *c != '\0'; c++)
         if (*c < ' ' || *c > '~')
             *c = *c == '\n' ? ' ' : '?';
-    free(text);
     return copy;
 }
 

@@ -13,7 +13,7 @@
 /* ---- the member ---- */
 
 /* A flag of F_MEMBER that was not given points to its default. */
-static bool is_given(const char *value)
+static bool is_from_flag(const char *value)
 {
     for (size_t i = 0; i < tool_flag_count; i++)
         if (value == tool_flags[i].fallback)
@@ -26,11 +26,11 @@ const struct member_settings *restore_find_member(const struct options *options)
     struct options given = *options;
     const struct member_settings *member;
 
-    if (!is_given(given.name))
+    if (!is_from_flag(given.name))
         given.name = NULL;
     if (given.name != NULL && given.data_dir != NULL &&
-        is_given(given.initial_cluster) &&
-        is_given(given.initial_advertise_peer_urls))
+        is_from_flag(given.initial_cluster) &&
+        is_from_flag(given.initial_advertise_peer_urls))
         return NULL;
     member = member_settings_of(&given);
     return member != NULL && member->config.cluster_dir[0] == '\0' ? member
@@ -40,7 +40,7 @@ const struct member_settings *restore_find_member(const struct options *options)
 static bool replaces_cluster(const struct restore_job *job)
 {
     return job->member != NULL && job->member->config.auto_rejoin &&
-           !is_given(job->options.initial_cluster);
+           !is_from_flag(job->options.initial_cluster);
 }
 
 static int check_member_settings(const struct restore_job *job,
@@ -49,7 +49,7 @@ static int check_member_settings(const struct restore_job *job,
     const struct config_discovery *discovery = &job->member->config.discovery;
     int err = member_settings_check(job->member, msg);
 
-    if (err < 0 || is_given(job->options.initial_cluster) ||
+    if (err < 0 || is_from_flag(job->options.initial_cluster) ||
         (discovery->srv[0] == '\0' && discovery->endpoints.n == 0))
         return err;
     return err_set(
@@ -63,7 +63,7 @@ static int check_member_settings(const struct restore_job *job,
 static void take_setting(const char **value, const char *setting,
                          const char *what, struct buf *taken)
 {
-    if (is_given(*value) || setting[0] == '\0')
+    if (is_from_flag(*value) || setting[0] == '\0')
         return;
     *value = setting;
     if (what != NULL)
@@ -182,7 +182,7 @@ static int restore_as_member(struct restore_job *job, struct errmsg *msg)
     int err = replaces_cluster(job) ? restore_whole_cluster(job, msg)
                                     : restore_one_of_several(job, msg);
 
-    if (err == 0 && !is_given(job->options.initial_cluster) &&
+    if (err == 0 && !is_from_flag(job->options.initial_cluster) &&
         job->member->config.n_members > 1) {
         (void)fflush(stdout);
         print_single_member_hint(job);
