@@ -1,4 +1,5 @@
-/* Finds other clusters at the peer URLs that this member's settings or membership name.
+/* Finds other clusters at the peer URLs that this member's settings or membership name: a
+ * restored cluster that it must join (cmd/restore makes one), or a separate one.
  *
  * Raft connects only members of one cluster, so it shows neither of these cases:
  *
@@ -18,7 +19,7 @@
  *   - a few election timeouts have passed in which no restored peer has announced its startup;
  *   - the member has a leader, or a peer would not follow a restore anyway.
  *
- * A restored member waits in the same way before it tells any peer to join it, because one of
+ * A restored member waits in the same way before it asks any peer to join it, because one of
  * them may have newer writes. */
 #ifndef CHORAD_NODE_OTHER_CLUSTERS_H
 #define CHORAD_NODE_OTHER_CLUSTERS_H

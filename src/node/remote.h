@@ -18,6 +18,12 @@ struct remote {
     uint64_t leaving_index;      /* of the last of those removals */
 };
 
+/* ---- fetch.c: requests at startup, before the transport is open ---- */
+
+/* Like peer_fetch, but sets the TLS fields. Any thread may call it. */
+int remote_fetch(const struct node_config *config, struct peer_fetch *fetch,
+                 struct errmsg *msg);
+
 /* ---- removed.c: former members ---- */
 
 /* At startup: finds the removals that are committed after `applied`. */

@@ -157,7 +157,7 @@ int standing_note_idle(struct standing *standing, struct identity_idle idle,
                        struct errmsg *msg);
 /* The member no longer votes, so that the restored data does not replace newer writes. */
 void standing_abandon_restore(struct standing *standing);
-/* This member no longer tells its peers to join its restored cluster. */
+/* This member no longer asks its peers to join its restored cluster. */
 void standing_end_restore(struct standing *standing);
 
 /* ---- directory_check.c: peers whose data directory was replaced ---- */

@@ -15,14 +15,11 @@ static void ask_peer(const struct maintenance *maintenance,
          url++) {
         struct errmsg why = {""};
         struct peer_fetch f = {.url = *url,
-                               .tls = maintenance->config->peer_tls,
-                               .prefers_tls =
-                                   maintenance->config->peer_prefers_tls,
                                .path = CORRUPT_PATH,
                                .request = request,
                                .timeout_ms = timeout_ms,
                                .response_max = CORRUPT_RESPONSE_MAX};
-        int err = maintenance->config->fetch(&f, &why);
+        int err = remote_fetch(maintenance->config, &f, &why);
 
         if (err < 0 || f.status != 200 ||
             f.cluster_id != maintenance->domain->cluster_id ||

@@ -1,5 +1,5 @@
-/* Tells the peers that a restored member is still opening its store. That can take longer than
- * they would wait for it. Startup blocks the main thread, so this has its own. */
+/* Notifies the peers that a restored member is still opening its store. That can take longer than
+ * they would wait for it. Startup blocks the main thread, so the announcer has its own thread. */
 #include "node/other_clusters.h"
 
 #include "chorad/base/check.h"
@@ -39,13 +39,11 @@ static void announce_to(const struct restore_announcer *announcer,
                        1)};
     char *request = member_view_format(&view, config->peer_urls);
     struct peer_fetch fetch = {.url = url,
-                               .tls = config->peer_tls,
-                               .prefers_tls = config->peer_prefers_tls,
                                .path = COMPARE_PATH,
                                .request = bytes_of_string(request),
                                .timeout_ms = config->election_ms};
 
-    (void)config->fetch(&fetch, NULL);
+    (void)remote_fetch(config, &fetch, NULL);
     buf_close(&fetch.body);
     free(request);
 }

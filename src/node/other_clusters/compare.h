@@ -1,7 +1,7 @@
 /* Compares the descriptions of two members, which may belong to different clusters. Pure.
  *
  * A restore that replaces a cluster lists all members, but gives data to one. Its identity has
- * the restore's time until all of them have started. A caller is told to join only if its WAL
+ * the restore's time until all of them have started. A caller must join only if its WAL
  * has received no entry since that time, so it gives up no write that the restore was not meant
  * to discard. Each side measures its own duration, so their clocks need not agree. A step
  * of one clock distorts its duration. */
@@ -42,14 +42,14 @@ struct member_view {
     bool has_empty_log;
     bool follows_restores;
     bool is_opening; /* see announce.c */
-    bool
-        lists_recipient; /* its membership has the URL to which it sends this view */
+    /* Its membership has the URL to which it sends this view. */
+    bool lists_recipient;
 };
 
 /* What the responder knows besides the two views. */
 struct compare_facts {
-    bool
-        names_caller; /* its settings or its membership have the caller's URL */
+    /* Its settings or its membership have the caller's URL. */
+    bool names_caller;
     /* The voter at that URL if it has never been seen in this cluster, or 0. */
     uint64_t unstarted_id;
     bool awaits_peers; /* see other_clusters.h */

@@ -1,4 +1,4 @@
-/* Ends the time in which a restored member tells its peers to join it. */
+/* Ends the time in which a restored member asks its peers to join it. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -45,8 +45,6 @@ static struct peer_fetch fetch_path(const struct boot *boot, const char *url,
 {
     const struct node_config *config = boot->startup->config;
     struct peer_fetch f = {.url = url,
-                           .tls = config->peer_tls,
-                           .prefers_tls = config->peer_prefers_tls,
                            .path = path,
                            .request = bytes_of_string(request),
                            .timeout_ms = STARTUP_ASK_TIMEOUT_MS,
@@ -54,7 +52,7 @@ static struct peer_fetch fetch_path(const struct boot *boot, const char *url,
 
     if (strcmp(path, QUORUM_PATH) == 0)
         f.timeout_ms += QUORUM_ELECTIONS * config->election_ms;
-    if (config->fetch(&f, NULL) < 0)
+    if (remote_fetch(config, &f, NULL) < 0)
         f.status = 0;
     return f;
 }
@@ -173,7 +171,7 @@ static bool quorum_matters(const struct boot *boot, enum startup_fact peers)
     return startup_decide(&facts)->action != ACTION_RUN;
 }
 
-/* Returns whether the peer tells this member to join its restored cluster, whose members
+/* Returns whether the peer asks this member to join its restored cluster, whose members
  * `response` lists. */
 static bool asks_to_follow(const struct boot *boot, const char *url,
                            const struct peer_report *response)

@@ -1,4 +1,4 @@
-/* Checks which member is told to follow a restore, and which members are separate clusters. */
+/* Checks which member must follow a restore, and which members are separate clusters. */
 #include "node/other_clusters/compare.h"
 
 #include <setjmp.h>
