@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"chorad.tests/api/harness"
@@ -91,6 +92,18 @@ func TestNoLogByDefault(t *testing.T) {
 	}
 }
 
+// requireRefusedWatch sends exactly one request. Client.Watch sometimes repeats a refused one.
+func requireRefusedWatch(t *testing.T, client *clientv3.Client, key string) {
+	t.Helper()
+	stream, err := pb.NewWatchClient(client.ActiveConnection()).Watch(ctx(t))
+	harness.Must(t, err)
+	harness.Must(t, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+		CreateRequest: &pb.WatchCreateRequest{Key: []byte(key)}}}))
+	response, err := stream.Recv()
+	harness.Must(t, err)
+	harness.RequireText(t, response.CancelReason, "permission denied")
+}
+
 func TestUsersAdministrationAndRefusals(t *testing.T) {
 	t.Parallel()
 	s := start(t, 1, "--log-level=debug").Members[0]
@@ -107,7 +120,7 @@ func TestUsersAdministrationAndRefusals(t *testing.T) {
 	if _, err = app.Get(ctx(t), "/other"); err == nil {
 		t.Fatal("the read was not refused")
 	}
-	<-app.Watch(ctx(t), "/other")
+	requireRefusedWatch(t, app, "/other")
 	s.Etcdctl("--user", "app:planted-secret-2", "get", "a").Expect(t, 2, "authentication failed")
 	runHistory(t, s, "--user", "app:planted-secret", "/app/a").Expect(t, 1, "needs the root role")
 	awaitHistory(t, s, []string{"app Txn ok put:/app/a", "app Put refused put:/other", "app Range refused read:/other",
