@@ -28,6 +28,9 @@ int tool_connection_find_host(struct tool_connection *connection,
 void tool_connection_advise(const struct tool_connection *connection, int code);
 void tool_connection_close(struct tool_connection *connection);
 
+/* Reads a line from the terminal without showing it. Returns "" if that fails. */
+const char *tool_ask_password(const char *prompt, struct arena *arena);
+
 /* Returns whether a connection setting was given as a flag, and not by its variable. */
 bool tool_is_from_flag(const char *value, const char *variable);
 

@@ -42,6 +42,13 @@ static int split_endpoints(struct tool_connection *connection, const char *text,
     return 0;
 }
 
+const char *tool_ask_password(const char *prompt, struct arena *arena)
+{
+    const char *typed = getpass(prompt);
+
+    return arena_strdup(arena, typed != NULL ? typed : "");
+}
+
 static int read_user(struct tool_connection *connection,
                      const struct options *options, struct errmsg *msg)
 {
@@ -54,7 +61,7 @@ static int read_user(struct tool_connection *connection,
         password = colon + 1;
     }
     if (password == NULL && isatty(STDIN_FILENO))
-        password = getpass("Password: ");
+        password = tool_ask_password("Password: ", &connection->arena);
     if (password == NULL || password[0] == '\0')
         return err_set(msg, ERR_INVALID,
                        "--user needs a password; pass --user NAME:PASSWORD or "

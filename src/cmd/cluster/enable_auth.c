@@ -3,6 +3,7 @@
 #include "internal.h"
 
 #include <string.h>
+#include <unistd.h>
 
 /* Succeeds only if it finds authentication already enabled, so the last attempt
  * also verifies the password. */
@@ -30,11 +31,32 @@ static int attempt_enable_auth(struct retry *retry, void *arg)
                : err_set(&retry->msg, ERR_AGAIN, "checking the password");
 }
 
-int enable_auth_run(const struct options *options)
+/* A mistyped password would lock out an operator who has no certificate of root. */
+static int ask_for_new_password(struct options *options, struct arena *arena,
+                                struct errmsg *msg)
 {
-    struct retry retry = {0};
-    int err = retry_run(&retry, options, attempt_enable_auth, NULL);
+    if (options->password != NULL || options->user == NULL ||
+        strcmp(options->user, "root") != 0 || !isatty(STDIN_FILENO))
+        return 0;
+    options->password = tool_ask_password("Password: ", arena);
+    if (strcmp(options->password,
+               tool_ask_password("Type the password again: ", arena)) == 0)
+        return 0;
+    return err_set(msg, ERR_INVALID,
+                   "the two passwords differ, so nothing was changed; run the "
+                   "command again");
+}
 
+int enable_auth_run(const struct options *given)
+{
+    struct options options = *given;
+    struct arena arena = {0};
+    struct retry retry = {0};
+    int err = ask_for_new_password(&options, &arena, &retry.msg);
+
+    if (err == 0)
+        err = retry_run(&retry, &options, attempt_enable_auth, NULL);
+    arena_close(&arena);
     if (err < 0)
         return err == ERR_INVALID ? tool_misuse(retry.msg.text)
                                   : tool_fail(&retry.msg);
