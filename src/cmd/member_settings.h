@@ -36,6 +36,9 @@ struct member_settings {
     struct env_list file_variables;
     /* Why the server would refuse these settings. Empty if they are valid. */
     struct errmsg problem;
+    /* If these settings have no backup location: only the ETCD_BACKUP_* variables of the host's
+     * settings file. Otherwise, or without that file, NULL. */
+    struct member_settings *host_backup;
 };
 
 /* Returns the settings, to be freed with member_settings_free, or NULL. `dir` is the value

@@ -192,6 +192,19 @@ static char *load_first_source(struct member_settings *member, const char *dir,
     return NULL;
 }
 
+static struct member_settings *load_host_backup(const char *dir)
+{
+    struct member_settings *host = mem_zalloc(sizeof(*host));
+
+    host->origin = settings_file_of(dir);
+    if (env_file_read(host->origin, &host->file_variables, NULL) < 0) {
+        member_settings_free(host);
+        return NULL;
+    }
+    load_file_variables(host, "ETCD_BACKUP_");
+    return host;
+}
+
 struct member_settings *member_settings_find(const char *dir)
 {
     struct member_settings *member = mem_zalloc(sizeof(*member));
@@ -212,6 +225,8 @@ struct member_settings *member_settings_find(const char *dir)
         free(member->origin);
         member->origin = mem_strdup(member->config.config_file);
     }
+    if (member->config.backup.url[0] == '\0')
+        member->host_backup = load_host_backup(dir);
     return member;
 }
 
@@ -219,6 +234,7 @@ void member_settings_free(struct member_settings *member)
 {
     if (member == NULL)
         return;
+    member_settings_free(member->host_backup);
     config_close(&member->config);
     env_list_close(&member->file_variables);
     free(member->origin);

@@ -268,6 +268,9 @@ int member_settings_complete(const struct command *command,
     if (c.taken.len > 0)
         member_settings_announce(member, "%.*s", (int)c.taken.len - 2,
                                  (const char *)c.taken.data + 2);
+    /* "backup prune" deletes, so it takes no location that may be another member's. */
+    if ((flags & (F_BACKUP | F_PRUNE)) == F_BACKUP)
+        member_settings_take_backup(member->host_backup, &options->backup);
     buf_close(&c.taken);
     return err;
 }

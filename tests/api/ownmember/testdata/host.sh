@@ -35,6 +35,8 @@ undo=$(./chorad history /a/key | grep -o 'chorad undo .*')
 eval "./$undo --yes"
 ./chorad backup now
 ./chorad backup prune
+# Settings without a backup location leave the host's location in force.
+ETCD_NAME=m1 ETCD_DATA_DIR=/var/lib/chorad ./chorad backup list
 kill $!
 wait $! || true
 ./chorad check
