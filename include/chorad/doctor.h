@@ -273,16 +273,16 @@ struct doctor_cluster {
     /* How the collector connects. The texts are borrowed, and may be NULL. */
     const char *
         etcdctl_variables; /* " NAME=WORD" for each flag that etcdctl needs too */
-    const char
-        *ca_dir; /* made by "chorad certs", writable, with the CA's key */
+    /* Made by "chorad certs", writable, with the CA's key. */
+    const char *ca_dir;
     double client_cert_expiry_s; /* Unix time; 0: no certificate */
     double client_cert_lifetime_s;
     bool client_cert_in_ca_dir;
     bool client_cert_is_hosts; /* it is admin.pem of the local member */
     bool
         on_managed_host; /* the collector runs on a host of this managed cluster */
-    bool
-        in_container; /* the collector runs in a member's container, but not in a pod */
+    /* The collector runs in a member's container, but not in a pod. */
+    bool in_container;
     /* Names the endpoints that belong to different clusters. Nothing else is known then. */
     const char *separate_endpoints;
     struct doctor_host host; /* of the member that `is_local` */

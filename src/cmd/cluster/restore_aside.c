@@ -41,8 +41,9 @@ static void print_old_dirs(const struct old_move *move, const char *name)
     link_old_wal(r, name);
     replaced_print_dirs(&move->layout, r->wal_dir, name, stdout);
     if (r->options.cluster.join == NULL && file_exists(old_data.text))
-        (void)puts("To return to it, restore with that directory as --from, "
-                   "and with --skip-hash-check.");
+        (void)printf("To return to it, restore with %s as --from, and with "
+                     "--skip-hash-check.\n",
+                     old_data.text);
 }
 
 /* An empty peers file keeps a member without data from founding a cluster, or from

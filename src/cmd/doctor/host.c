@@ -20,8 +20,8 @@ struct examined_host {
     bool has_service;
     struct buf text;
     struct env_list variables;
-    const char
-        *endpoint; /* the member's, if its settings have given it; or NULL */
+    /* The member's, if its settings have given it; or NULL. */
+    const char *endpoint;
     struct doctor_host *out;
 };
 

@@ -139,6 +139,11 @@ static void inspect_identity(struct check *c, struct recovery_report *report)
                                  &msg);
     if (err < 0 && err != ERR_NOTFOUND)
         check_found(c, "%s", msg.text);
+    /* Its revision is higher than that of the others, so it would seem the best choice. */
+    if (report->identity.restored_ms == IDENTITY_RESTORE_ABANDONED)
+        check_found(c, "this member's restore was abandoned, because another "
+                       "member has newer writes; recover that member, or "
+                       "restore again to discard them");
 }
 
 int recover_inspect(struct check *c, const struct options *options,

@@ -154,8 +154,8 @@ static bool check_backup_state(struct diagnosis *d)
 static const char *advise_on_verification(struct diagnosis *d, const char *url)
 {
     if (d->cluster->in_container)
-        return "Run \"chorad backup verify\" in this container, with the keys "
-               "if the backup is encrypted. Have the host do that daily.";
+        return "Run \"chorad backup verify\" in a member's container, with the "
+               "keys if the backup is encrypted. Have the host do that daily.";
     return diagnosis_format(
         d,
         "Run \"chorad backup verify --backup-url %s\" on "

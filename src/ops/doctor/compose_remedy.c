@@ -27,6 +27,7 @@ static const struct {
                         "volumes are lost,",
                         "Recover a lost quorum"},
     [COMPOSE_RESTORE] = {NULL, "Restore"},
+    [COMPOSE_ABANDONED] = {NULL, "If the restore was abandoned"},
     [COMPOSE_NOSPACE] = {NULL, "Clear a NOSPACE alarm"},
     [COMPOSE_UPGRADE] = {NULL, "Upgrade"},
 };

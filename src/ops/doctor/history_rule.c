@@ -23,11 +23,11 @@ void rule_history(struct diagnosis *d)
                 remedy_in_compose(
                     d,
                     "If the restored member has logged \"this restore was "
-                    "abandoned\", stop all members, restore again, and start "
-                    "all members together. That discards the writes of the "
-                    "others. Otherwise, follow the remedy in the log line "
-                    "\"refused a peer that belongs to a different history\" "
-                    "if it is recent.",
-                    COMPOSE_RESTORE),
+                    "abandoned\", choose the data to "
+                    "keep. " ABANDONED_RESTORE_CHOICES
+                    " If no member has logged that, follow the remedy in the "
+                    "log line \"refused a peer that belongs to a different "
+                    "history\" if it is recent.",
+                    COMPOSE_ABANDONED),
                 NULL});
 }

@@ -309,6 +309,12 @@ bool remedy_has_cluster_set(struct diagnosis *d, member_set set);
 #define HOW_TO_JOIN(name)                                                      \
     "\"chorad cluster invite " name " | ssh root@HOST chorad cluster join\""
 
+#define ABANDONED_RESTORE_CHOICES                                              \
+    "To keep the data of the others, stop the restored member, move its data " \
+    "away and start it, so that it rejoins. To get the restored data, and "    \
+    "discard the writes of the others, stop all members, restore again, and "  \
+    "start all members together."
+
 /* ---- compose_remedy.c ---- */
 
 enum compose_task {
@@ -321,6 +327,7 @@ enum compose_task {
     COMPOSE_REPLACE,
     COMPOSE_QUORUM,
     COMPOSE_RESTORE,
+    COMPOSE_ABANDONED,
     COMPOSE_NOSPACE,
     COMPOSE_UPGRADE,
 };

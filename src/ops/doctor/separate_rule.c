@@ -9,11 +9,11 @@ static void report_separate(struct diagnosis *d, const char *problem)
                remedy_in_compose(
                    d,
                    "If they should be one cluster, stop the clients, save a "
-                   "snapshot of each, "
-                   "and restore the cluster from the one that you want to "
-                   "keep. They cannot be merged. "
-                   "If they should be separate, remove the other cluster's "
-                   "members from --endpoints and --initial-cluster.",
+                   "snapshot of each, and restore the cluster from the one "
+                   "that you want to keep. They cannot be merged. If they "
+                   "should be separate, remove the other cluster's "
+                   "members from --endpoints and --initial-cluster, and with "
+                   "\"etcdctl member remove\".",
                    COMPOSE_RESTORE),
                NULL});
 }
@@ -48,15 +48,9 @@ void rule_abandoned_restore(struct diagnosis *d)
             d, (struct finding){
                    DOCTOR_CRITICAL,
                    "Its restore was abandoned, because the other members have "
-                   "continued with their "
-                   "old data. It serves nothing.",
+                   "continued with their old data. It serves nothing.",
                    remedy_in_compose(
-                       d,
-                       "To get the restored data, stop all members, restore "
-                       "again, and start all "
-                       "members together. To keep the data of the others, stop "
-                       "this member, move "
-                       "its data away and start it, so that it rejoins.",
-                       COMPOSE_RESTORE),
+                       d, "Choose the data to keep. " ABANDONED_RESTORE_CHOICES,
+                       COMPOSE_ABANDONED),
                    NULL});
 }

@@ -243,7 +243,7 @@ func TestDoctorOfAnOldMemberNamesAnAbandonedRestore(t *testing.T) {
 
 	old := s.Members[1]
 	old.AwaitLog(t, "refused a peer")
-	run(t, nil, "doctor", "--endpoints", old.ClientURL).Expect(t, 3, "WARNING history on .*\n.*this restore was abandoned")
+	run(t, nil, "doctor", "--endpoints", old.ClientURL).Expect(t, 3, "WARNING history on .*\n.*this restore was abandoned.*To keep the data of the others")
 }
 
 // A server in the image stays root if its user cannot read every object.
