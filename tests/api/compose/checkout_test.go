@@ -56,9 +56,19 @@ func newCheckout(t *testing.T, p program) *checkout {
 		"COMPOSE_ANSI=never", "COMPOSE_PROGRESS=plain", "COMPOSE_HTTP_TIMEOUT=300", "SHELL=/bin/sh",
 		"GIT_CONFIG_GLOBAL=" + harness.WriteFile(t, filepath.Join(top, "gitconfig"),
 			"[user]\nname = Test\nemail = test@example.com\n[core]\npager = cat\n[safe]\ndirectory = *\n", 0o644)}
-	c.shell("git init -q ../upstream; docker rmi chorad chorad:previous || true")
+	c.shell("git init -q ../upstream")
+	c.setImagesAside()
 	t.Cleanup(c.remove)
 	return c
+}
+
+// setImagesAside frees the tags that the page uses, and gives them back when the test ends.
+func (c *checkout) setImagesAside() {
+	const move = `for tag in latest previous; do
+		! docker image inspect chorad:%[1]s$tag >/dev/null 2>&1 || { docker tag chorad:%[1]s$tag chorad:%[2]s$tag; docker rmi chorad:%[1]s$tag; }
+		done`
+	c.shell(fmt.Sprintf(move, "", "before-test-"))
+	c.t.Cleanup(func() { c.shell(fmt.Sprintf(move, "before-test-", "")) })
 }
 
 // requireNoCluster skips the test if it would remove a cluster that it has not created.
