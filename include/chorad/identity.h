@@ -46,7 +46,7 @@
  * first=1, forced-history=1, maybe-copy=1, alone=1, lost=1, unchecked=1 and removed=1 are
  * present only while they are set, and so are restored-ms, parent, parent-index, backup-url,
  * backup-history and backup-encrypted=1. The file never has the field new=1, and only the file
- * has saves, restored-sum, idle-ms, idle-index and idle-term.
+ * has saves, restored-sum, startup-ms, idle-ms, idle-index and idle-term.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
  * the WAL is on another volume, and replaces a missing or older file. A restore writes one
@@ -86,6 +86,7 @@ struct identity {
     uint64_t restored_ms;
     /* As of the last startup. A member follows only a later restore (node/other_clusters.h). */
     struct identity_idle idle;
+    uint64_t startup_ms;   /* the wall-clock time of that startup, or 0 */
     uint64_t history;      /* 0: none has been chosen or learned yet */
     uint64_t history_term; /* in which it was chosen; the highest term wins */
     bool first; /* it is known that no recovery has preceded this history */

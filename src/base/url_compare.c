@@ -67,6 +67,11 @@ bool url_gains_tls(const char *from, const char *to)
     return same;
 }
 
+bool url_same_but_for_tls(const char *a, const char *b)
+{
+    return url_same(a, b) || url_gains_tls(a, b) || url_gains_tls(b, a);
+}
+
 bool url_text_has_host(const char *text, const char *host)
 {
     struct url url;

@@ -152,7 +152,7 @@ int standing_end_forcing(struct standing *standing, bool by_flag, uint64_t term,
 /* ---- restore.c: restores that the other members follow (node/other_clusters.h) ---- */
 
 void standing_note_awaits_peers(struct standing *standing, bool awaits);
-/* Records `idle` durably. Call it before Raft opens. */
+/* Records `idle` and the time of this startup durably. Call it before Raft opens. */
 int standing_note_idle(struct standing *standing, struct identity_idle idle,
                        struct errmsg *msg);
 /* The member no longer votes, so that the restored data does not replace newer writes. */

@@ -21,6 +21,10 @@ bool url_same(const char *a, const char *b);
 /* Returns whether `from` is an http URL and `to` is the https URL of the same host and port. */
 bool url_gains_tls(const char *from, const char *to);
 
+/* Like url_same, but http equals https. A member keeps its host and port when TLS is turned on,
+ * and the settings of its peers may keep the old scheme. */
+bool url_same_but_for_tls(const char *a, const char *b);
+
 /* Returns false if `text` is no URL. */
 bool url_text_has_host(const char *text, const char *host);
 

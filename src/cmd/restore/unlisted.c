@@ -9,15 +9,10 @@
 
 /* ---- comparing members ---- */
 
-static bool is_same_peer(const char *a, const char *b)
-{
-    return url_same(a, b) || url_gains_tls(a, b) || url_gains_tls(b, a);
-}
-
 static bool member_has_url(const struct cluster_member *member, const char *url)
 {
     for (char **own = member->peer_urls; *own != NULL; own++)
-        if (is_same_peer(*own, url))
+        if (url_same_but_for_tls(*own, url))
             return true;
     return false;
 }

@@ -27,6 +27,7 @@ static void respond_to_call(struct call *c, int err, unsigned status,
 
     c->call = NULL;
     call->inner = NULL;
+    call->cluster_id = c->x.cluster_id;
     /* Callers do not distinguish a malformed response from a failed
      * connection. */
     call->done(call, err == ERR_MALFORMED ? ERR_IO : err, status, body);

@@ -29,11 +29,12 @@ static bool has_joined(const struct member_view *own,
            caller->member_id == facts->unstarted_id;
 }
 
-/* Only a leader chooses a history id. */
+/* A restore writes term 1, and every election has a higher one. A member that joins has the
+ * restore's time too, but no data. */
 static bool is_unused_restore(const struct member_view *view)
 {
-    return view->identity.restored_ms != 0 && view->identity.history == 0 &&
-           view->idle_ms > 0;
+    return view->identity.restored_ms != 0 && view->term <= 1 &&
+           !view->has_empty_log;
 }
 
 /* Both members must get the same order, which durations would not guarantee. */
@@ -75,6 +76,14 @@ static bool outdates_restore(const struct member_view *own,
            own->idle_ms < caller->idle_ms;
 }
 
+/* After an election, any member but the leader may have missed that the caller has joined,
+ * acknowledged writes and lost its data. The caller must not get its vote back. */
+static bool may_admit(const struct member_view *own,
+                      const struct compare_facts *facts)
+{
+    return !facts->awaits_peers && (facts->is_leader || is_unused_restore(own));
+}
+
 bool compare_announces_restore(const struct member_view *own,
                                const struct member_view *caller)
 {
@@ -91,10 +100,10 @@ enum comparison compare_members(const struct member_view *own,
         bool precedes = precedes_restore(own, caller, facts);
 
         if (precedes && caller->follows_restores)
-            return facts->awaits_peers ? COMPARE_TOO_EARLY : COMPARE_RESTORED;
+            return may_admit(own, facts) ? COMPARE_RESTORED : COMPARE_TOO_EARLY;
         if (!precedes && is_unused_restore(own) && !is_unused_restore(caller))
             return may_seem_later(own, caller, facts) ? COMPARE_TOO_CLOSE
-                                                      : COMPARE_OUTDATED;
+                                                      : COMPARE_UNREMARKABLE;
     }
     if (facts->names_caller && outdates_restore(own, caller))
         return COMPARE_CALLER_OUTDATED;

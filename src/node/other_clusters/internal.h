@@ -15,10 +15,15 @@ struct named_peer {
     unsigned status; /* 0: no response */
 };
 
+/* ---- poll.c ---- */
+
+/* Compares with url_same_but_for_tls. `urls` ends in NULL, or is NULL. */
+bool others_has_url(const char *const *urls, const char *url);
+
 /* ---- wait.c ---- */
 
 void others_begin_wait(struct other_clusters *others);
-/* A restored peer is starting. Has no effect once the wait has ended. */
+/* A restored peer cannot admit this member yet. Has no effect once the wait has ended. */
 void others_prolong_wait(struct other_clusters *others);
 /* `body` is that of COMPARE_RESTORED. */
 void others_note_restored_peer(struct other_clusters *others,

@@ -46,6 +46,17 @@ static void end_poll_round(struct other_clusters *others)
     free_round(others);
 }
 
+/* The restore of a managed cluster revokes the old members' certificates, so it never reads their
+ * descriptions. */
+static bool is_replaced_by(const struct named_peer *peer)
+{
+    const struct members *members = peer->others->members;
+
+    return peer->status == 401 && peer->call.cluster_id != 0 &&
+           peer->call.cluster_id != members->domain->cluster_id &&
+           members->engine->leader != RAFT_NONE;
+}
+
 static void on_compared(struct peers_call *call, int err, unsigned status,
                         struct bytes body)
 {
@@ -57,6 +68,8 @@ static void on_compared(struct peers_call *call, int err, unsigned status,
         return;
     /* A proxy responds with 502 to 504 for a member that is down. */
     peer->status = err == 0 && status < 500 ? status : 0;
+    if (is_replaced_by(peer))
+        peer->status = COMPARE_SEPARATE;
     if (peer->status == COMPARE_RESTORED &&
         others->members->config->follows_restores)
         others_note_restored_peer(others, body);
@@ -73,35 +86,22 @@ static void on_compared(struct peers_call *call, int err, unsigned status,
 
 /* ---- the requests ---- */
 
-/* The settings may still have the scheme from before a change to TLS. */
-static bool is_same_port(const char *a, const char *b)
+bool others_has_url(const char *const *urls, const char *url)
 {
-    struct url x = {0};
-    struct url y = {0};
-    bool is_same = url_parse_loosely(&x, a) == 0 &&
-                   url_parse_loosely(&y, b) == 0 && x.port == y.port &&
-                   url_same_host(x.host, y.host);
-
-    url_close(&x);
-    url_close(&y);
-    return is_same;
+    for (; urls != NULL && *urls != NULL; urls++)
+        if (url_same_but_for_tls(*urls, url))
+            return true;
+    return false;
 }
 
-static bool has_port(const char *const *urls, const char *url)
-{
-    while (*urls != NULL && !is_same_port(*urls, url))
-        urls++;
-    return *urls != NULL;
-}
-
-static bool is_listed_port(const struct members *members, const char *url)
+static bool is_listed_url(const struct members *members, const char *url)
 {
     size_t n;
     const struct cluster_member *listed =
         cluster_members(members->domain->cluster, &n);
 
     for (size_t i = 0; i < n; i++)
-        if (has_port((const char *const *)listed[i].peer_urls, url))
+        if (others_has_url((const char *const *)listed[i].peer_urls, url))
             return true;
     return false;
 }
@@ -109,7 +109,7 @@ static bool is_listed_port(const struct members *members, const char *url)
 static void add_named_peer(struct other_clusters *others, const char *url)
 {
     if (others->n_peers < NAMED_PEERS_MAX &&
-        !has_port(others->members->config->peer_urls, url))
+        !others_has_url(others->members->config->peer_urls, url))
         others->peers[others->n_peers++] =
             (struct named_peer){.others = others, .url = mem_strdup(url)};
 }
@@ -131,7 +131,7 @@ static void choose_named_peers(struct other_clusters *others)
             add_named_peer(others, listed[i].peer_urls[0]);
     for (const char *const *url = members->config->initial_peer_urls;
          url != NULL && *url != NULL; url++)
-        if (!is_listed_port(members, *url))
+        if (!is_listed_url(members, *url))
             add_named_peer(others, *url);
 }
 
@@ -145,7 +145,7 @@ static void start_poll_round(struct other_clusters *others,
     for (size_t i = 0; i < others->n_peers; i++) {
         struct named_peer *peer = &others->peers[i];
 
-        own.lists_recipient = is_listed_port(members, peer->url);
+        own.lists_recipient = is_listed_url(members, peer->url);
         peer->request = member_view_format(&own, members->config->peer_urls);
         peer->call = (struct peers_call){.url = peer->url,
                                          .method = "GET",

@@ -3,7 +3,6 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
-#include "chorad/base/url_compare.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -22,6 +21,7 @@ struct member_view other_clusters_own_view(struct other_clusters *others)
         .identity = *standing_identity(members->standing),
         .member_id = members->domain->member_id,
         .cluster_id = members->domain->cluster_id,
+        .term = members->engine->term,
         .idle_ms = others->had_leader ? 0 : MAX(idle_ms, 1),
         .has_leader = has_leader,
         .has_empty_log = raft_last_index(members->engine->raft) == 0,
@@ -31,11 +31,9 @@ struct member_view other_clusters_own_view(struct other_clusters *others)
 
 static bool settings_name(const struct node_config *config, char *const *urls)
 {
-    for (const char *const *named = config->initial_peer_urls;
-         named != NULL && *named != NULL; named++)
-        for (char *const *url = urls; *url != NULL; url++)
-            if (url_same(*named, *url))
-                return true;
+    for (; *urls != NULL; urls++)
+        if (others_has_url(config->initial_peer_urls, *urls))
+            return true;
     return false;
 }
 
@@ -54,6 +52,7 @@ static struct compare_facts gather_caller_facts(
     return (struct compare_facts){
         .names_caller = listed != NULL || settings_name(members->config, urls),
         .unstarted_id = is_unstarted ? listed->id : 0,
+        .is_leader = members->engine->leader == members->domain->member_id,
         .awaits_peers = others->wait_ends_ns != 0,
         .now_ms = clock_wall_ns() / NS_PER_MS,
     };
@@ -87,8 +86,6 @@ static void respond_to_view(struct other_clusters *others,
         others_note_unnamed_caller(others, urls[0]);
     if (facts.names_caller && compare_announces_restore(&own, caller))
         others_prolong_wait(others);
-    if (result == COMPARE_OUTDATED)
-        others_abandon_restore(others, urls[0]);
     if (result == COMPARE_RESTORED)
         respond_with_members(others->members, request);
     else

@@ -33,7 +33,8 @@ void others_prolong_wait(struct other_clusters *others)
     set_wait_end(others);
     if (log_rate_is_due(&others->restore_log_ns, clock_mono_ns(),
                         OTHERS_LOG_EVERY_NS))
-        log_info("waiting for a restored peer to finish its startup");
+        log_info("waiting for a restored peer to finish its startup and to "
+                 "have a leader");
 }
 
 void others_note_restored_peer(struct other_clusters *others, struct bytes body)

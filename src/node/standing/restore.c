@@ -1,7 +1,8 @@
 /* Keeps the facts by which members follow a restore (node/other_clusters.h). */
 #include "internal.h"
 
-#include <string.h>
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 
 void standing_note_awaits_peers(struct standing *standing, bool awaits)
 {
@@ -13,8 +14,7 @@ void standing_note_awaits_peers(struct standing *standing, bool awaits)
 int standing_note_idle(struct standing *standing, struct identity_idle idle,
                        struct errmsg *msg)
 {
-    if (memcmp(&standing->identity.idle, &idle, sizeof(idle)) == 0)
-        return 0;
+    standing->identity.startup_ms = clock_wall_ns() / NS_PER_MS;
     standing->identity.idle = idle;
     return standing_save_identity(standing, msg);
 }

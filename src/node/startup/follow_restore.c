@@ -5,10 +5,14 @@
 #include "chorad/base/log.h"
 #include "chorad/data_dir.h"
 
-/* Opening a WAL can write to it, so its modification time counts only if it has new entries. */
+#include <sys/param.h>
+
+/* Opening a WAL can write to it, so its modification time counts only if it has new entries.
+ * fdatasync need not store that time, but those entries were written after the previous startup. */
 struct identity_idle boot_idle(const struct boot *boot)
 {
     uint64_t index = wal_contents_last(&boot->log);
+    uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
     struct identity_idle idle = {boot->wal_modified_ms, index,
                                  wal_contents_term(&boot->log, index)};
     const struct identity_idle *saved = &boot->identity.idle;
@@ -18,6 +22,10 @@ struct identity_idle boot_idle(const struct boot *boot)
             startup_is(&boot->facts, WAL_DAMAGED) ? boot->wal_modified_ms : 0;
     else if (saved->index == idle.index && saved->term == idle.term)
         idle.since_ms = saved->since_ms;
+    else
+        idle.since_ms = MAX(idle.since_ms, boot->identity.startup_ms);
+    /* After the clock was set back, a time in the future would outdate every restore. */
+    idle.since_ms = MIN(idle.since_ms, now_ms);
     return idle;
 }
 
@@ -32,6 +40,7 @@ char *boot_describe_member(const struct boot *boot)
 
     if (boot_has_data(boot) || boot_is_interrupted_join(boot)) {
         view.identity = boot->identity;
+        view.term = boot->log.hard_state.term;
         view.member_id = boot->log.metadata.node_id;
         view.cluster_id = boot->log.metadata.cluster_id;
     }

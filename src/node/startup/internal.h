@@ -95,8 +95,8 @@ struct boot {
     struct peer_report report;
     uint64_t fingerprint; /* of the directories that were inspected */
     uint64_t wait_log_ns;
-    struct restore_announcer
-        *announcer; /* NULL unless a restored store is opening */
+    /* NULL unless a restored store is opening. */
+    struct restore_announcer *announcer;
 };
 
 /* Opens the store and the WAL as far as they are usable, and sets the local facts. Damage

@@ -58,6 +58,8 @@ void identity_format_file(const struct identity *identity, struct buf *out)
         buf_printf(&body, "saves=%" PRIx64 " ", identity->saves);
     if (identity->restored_sum != 0)
         buf_printf(&body, "restored-sum=%" PRIx64 " ", identity->restored_sum);
+    if (identity->startup_ms != 0)
+        buf_printf(&body, "startup-ms=%" PRIx64 " ", identity->startup_ms);
     if (identity->idle.index != 0)
         buf_printf(
             &body,
@@ -143,6 +145,7 @@ static int parse_identity_field(struct bytes field, struct identity *out)
                        : name_is(name, "unapplied")      ? &out->unapplied
                        : name_is(name, "restored-sum")   ? &out->restored_sum
                        : name_is(name, "restored-ms")    ? &out->restored_ms
+                       : name_is(name, "startup-ms")     ? &out->startup_ms
                        : name_is(name, "idle-ms")        ? &out->idle.since_ms
                        : name_is(name, "idle-index")     ? &out->idle.index
                        : name_is(name, "idle-term")      ? &out->idle.term

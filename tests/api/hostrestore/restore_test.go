@@ -152,6 +152,7 @@ func TestRestoredHostLeavesMajorityRunning(t *testing.T) {
 	}
 	m1.AwaitLog(ready)
 	put(m1, "kept")
+	m1.AwaitLog("separate clusters are running")
 	harness.ShutdownManaged(m3)
 	m3.Fails("chorad cluster remove m3", "restore", "--join", m1.Address)
 	m1.Run("remove", "m3")

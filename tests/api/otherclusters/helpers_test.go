@@ -117,6 +117,29 @@ func oldStores(t *testing.T, m *harness.Server) []string {
 	return found
 }
 
+func lastSegment(t *testing.T, m *harness.Server) string {
+	t.Helper()
+	segments, err := filepath.Glob(filepath.Join(m.DataDir, "member", "wal", "*.wal"))
+	harness.Must(t, err)
+	return segments[len(segments)-1]
+}
+
+func setWALTime(t *testing.T, m *harness.Server, modified time.Time) {
+	t.Helper()
+	harness.Must(t, os.Chtimes(lastSegment(t, m), time.Time{}, modified))
+}
+
+// identity returns the member's identity file, or "" if it has none.
+func identity(m *harness.Server) string {
+	text, _ := os.ReadFile(filepath.Join(m.DataDir, "member", "wal", "identity"))
+	return string(text)
+}
+
+func awaitIdentity(t *testing.T, m *harness.Server, field string) {
+	t.Helper()
+	harness.Await(t, field+" in the identity of "+m.Name, func() bool { return strings.Contains(identity(m), field) })
+}
+
 func hasMetric(m *harness.Server, line string) bool {
 	client := m.HTTP(5 * time.Second)
 	defer client.CloseIdleConnections()

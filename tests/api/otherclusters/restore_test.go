@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -27,8 +28,8 @@ func TestEmptyMembersFollowARestore(t *testing.T) {
 	s.requireKeys("kept", s.Members...)
 	for _, m := range s.Members {
 		harness.Await(t, "the end of the restore on "+m.Name, func() bool {
-			text, err := os.ReadFile(filepath.Join(m.DataDir, "member", "wal", "identity"))
-			return err == nil && !strings.Contains(string(text), "restored-ms")
+			text := identity(m)
+			return text != "" && !strings.Contains(text, "restored-ms")
 		})
 	}
 }
@@ -75,9 +76,47 @@ func TestADamagedAndALateMemberFollowARestore(t *testing.T) {
 	s.stop()
 	s.launch(restored, damaged)
 	s.requireKeys("kept", restored, damaged)
-	restored.Kill()
 	s.launch(late)
-	s.requireKeys("kept", damaged, late)
+	s.requireKeys("kept", s.Members...)
+}
+
+// The lagging member has not seen the other one join, and lacks the write that it acknowledged.
+func TestAnEmptiedMemberDoesNotFollowARestoreTwice(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	restored, lagging, emptied := s.Members[0], s.Members[1], s.Members[2]
+	s.restore(restored)
+	s.launch(restored, lagging)
+	put(t, lagging, "kept")
+	lagging.Shutdown(t)
+	s.launch(emptied)
+	put(t, emptied, "newest")
+	s.stop()
+	empty(t, emptied)
+	harness.Must(t, errors.Join(os.Truncate(emptied.LogPath, 0), os.Truncate(lagging.LogPath, 0)))
+	s.launch(lagging)
+	// By then, the member has stopped waiting for its peers.
+	lagging.AwaitLog(t, "the cluster may have lost its quorum")
+	s.launch(emptied)
+	emptied.AwaitLog(t, "waiting for every initial member")
+	s.launch(restored)
+	s.requireKeys("kept newest", s.Members...)
+}
+
+// The clock was ahead while the old cluster ran, and has been corrected.
+func TestAWALFromTheFutureOutdatesOnlyOneRestore(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	restored, ahead := s.Members[0], s.Members[2]
+	setWALTime(t, ahead, time.Now().Add(time.Hour))
+	empty(t, s.Members[1])
+	s.restore(restored)
+	s.launch(restored, ahead)
+	restored.AwaitLog(t, "this restore was abandoned")
+	s.stop()
+	s.restore(restored)
+	s.launch(s.Members...)
+	s.requireKeys("kept", s.Members...)
 }
 
 func TestMembersWithDamagedStoresFollowARestore(t *testing.T) {
@@ -85,10 +124,8 @@ func TestMembersWithDamagedStoresFollowARestore(t *testing.T) {
 	s := startComposeSite(t)
 	for _, m := range s.Members[1:] {
 		harness.WriteFile(t, filepath.Join(m.DataDir, "member", "kv", "data.mdb"), strings.Repeat("damage", 9000), 0o600)
-		segments, err := filepath.Glob(filepath.Join(m.DataDir, "member", "wal", "*.wal"))
-		harness.Must(t, err)
 		// These bytes look like a torn write, which the next startup removes.
-		segment, err := os.OpenFile(segments[len(segments)-1], os.O_WRONLY|os.O_APPEND, 0)
+		segment, err := os.OpenFile(lastSegment(t, m), os.O_WRONLY|os.O_APPEND, 0)
 		harness.Must(t, err)
 		_, err = segment.WriteString("torn")
 		harness.Must(t, errors.Join(err, segment.Close()))
@@ -131,6 +168,46 @@ func TestWritesAfterARestoreAreNotGivenUp(t *testing.T) {
 	if restored.Etcdctl("--command-timeout=5s", "put", "stale", "v").Code == 0 {
 		t.Fatalf("the abandoned restore accepts writes\n%s", others[0].LogTail(30))
 	}
+}
+
+// A power loss can keep a WAL's entries, but not its modification time.
+func TestWritesWithAnOldModificationTimeAreNotGivenUp(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	restored, others := s.Members[0], s.Members[1:]
+	before := time.Now()
+	s.restore(restored)
+	s.launch(others...)
+	put(t, others[0], "newest")
+	s.stop()
+	for _, m := range others {
+		setWALTime(t, m, before.Add(-time.Minute))
+	}
+	s.launch(s.Members...)
+	restored.AwaitLog(t, "this restore was abandoned")
+	s.requireKeys("kept later newest", others...)
+}
+
+// The first follower has the restore's time but no data when the second one starts.
+func TestMembersThatStartApartFollowARestore(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	restored, first, second := s.Members[0], s.Members[1], s.Members[2]
+	s.restore(restored)
+	first.AddArgs("--election-timeout=5000")
+	s.launch(restored, first)
+	awaitIdentity(t, first, " restored-ms=")
+	// The second member cannot follow while the restored one is frozen, and its requests grow stale.
+	harness.Must(t, restored.Signal(syscall.SIGSTOP))
+	harness.Must(t, os.Truncate(second.LogPath, 0))
+	s.launch(second)
+	second.AwaitLog(t, "serving peer traffic")
+	isAbandoned := first.WaitLog("this restore was abandoned", 5*time.Second)
+	harness.Must(t, restored.Signal(syscall.SIGCONT))
+	if isAbandoned {
+		t.Fatalf("a follower has abandoned the restore\n%s", first.LogTail(10))
+	}
+	s.requireKeys("kept", s.Members...)
 }
 
 func TestAMemberWithoutAutoRejoinKeepsItsData(t *testing.T) {
@@ -225,8 +302,8 @@ func TestAnEmptiedMemberDoesNotReviveAStaleRestore(t *testing.T) {
 	}
 	s.launch(survivor)
 	restored.AwaitLog(t, "this restore was abandoned")
-	if restored.Etcdctl("--command-timeout=4s", "put", "stale", "v").Code == 0 {
-		t.Fatalf("the abandoned restore accepts writes\n%s", emptied.LogTail(30))
+	if strings.Contains(identity(emptied), "restored-ms") {
+		t.Fatalf("the emptied member has joined the abandoned restore\n%s", emptied.LogTail(30))
 	}
 }
 
@@ -239,16 +316,17 @@ func TestAnAbandonedRestoreElectsNoLeader(t *testing.T) {
 	s.launch(joiner, survivor)
 	put(t, survivor, "newest")
 	s.launch(restored)
-	harness.Await(t, "the record of the abandoned restore", func() bool {
-		text, err := os.ReadFile(filepath.Join(restored.DataDir, "member", "wal", "identity"))
-		return err == nil && strings.Contains(string(text), " restored-ms=1 ")
-	})
+	awaitIdentity(t, restored, " restored-ms=1 ")
 	s.stop()
+	// A recovery from this member would discard the survivor's write.
+	harness.Run(t, harness.Chorad(t), "recover", "inspect", "--data-dir", restored.DataDir).Expect(t, 3, "restore was abandoned")
+	harness.Run(t, harness.Chorad(t), "recover", "apply", "--data-dir", restored.DataDir, "--confirm").Expect(t, 1, "restore was abandoned")
 	empty(t, joiner)
 	joiner.Existing = true
 	s.launch(restored)
 	harness.Await(t, "the gauge after a restart", func() bool { return hasMetric(restored, "chorad_restore_abandoned 1") })
 	s.launch(joiner)
+	awaitIdentity(t, joiner, " restored-ms=1 ")
 	if restored.Etcdctl("--command-timeout=9s", "put", "stale", "v").Code == 0 {
 		t.Fatalf("the abandoned restore accepts writes\n%s", restored.LogTail(30))
 	}

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"chorad.tests/api/harness"
 )
@@ -180,9 +181,12 @@ func TestNoDowngrade(t *testing.T) {
 	listener, err := harness.Listen(strings.TrimPrefix(peer.PeerURL, "http://"))
 	harness.Must(t, err)
 	defer listener.Close()
+	deadline := time.Now().Add(harness.Patience())
+	defer time.AfterFunc(time.Until(deadline), func() { listener.Close() }).Stop()
 	for handshakes := 0; handshakes < 100; {
 		conn, err := listener.Accept()
 		harness.Must(t, err)
+		harness.Must(t, conn.SetDeadline(deadline))
 		first := make([]byte, 1)
 		n, _ := conn.Read(first)
 		conn.Close()

@@ -3,6 +3,7 @@ package tlsswitch
 // Tests the procedures and setups that work with etcd.
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -42,11 +43,12 @@ func TestEtcdProcedure(t *testing.T) {
 // These servers neither dial https by themselves nor register their URL.
 func TestBesideOlderServer(t *testing.T) {
 	t.Parallel()
-	for name, binary := range map[string]string{
-		"etcd": harness.Tool(t, "etcd"), "0.4.0": harness.Released(t, "811505be"),
+	for name, binary := range map[string]func(*testing.T) string{
+		"etcd":  func(t *testing.T) string { return harness.Tool(t, "etcd") },
+		"0.4.0": func(t *testing.T) string { return harness.Released(t, "811505be") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newLab(t, "", "", binary)
+			l := newLab(t, "", "", binary(t))
 			other := l.Members[2]
 			l.write(l.Members[0])
 			l.Kill()
@@ -91,6 +93,26 @@ func TestStaleInitialCluster(t *testing.T) {
 	l.launch(l.Members...)
 	l.awaitSwitch()
 	l.verify()
+}
+
+// Only the settings connect these clusters, and they still have the http URLs.
+func TestSeparateClustersWithStaleInitialCluster(t *testing.T) {
+	l := newLab(t, "", "", "")
+	snapshot := filepath.Join(harness.TempDir(t), "backup.db")
+	l.Members[0].AwaitStorageVersion(t)
+	l.Members[0].Etcdctl("snapshot", "save", snapshot).Expect(t, 0, "")
+	l.Kill()
+	for _, s := range l.Members {
+		harness.Must(t, os.RemoveAll(s.DataDir))
+		harness.Run(t, harness.Chorad(t), "snapshot", "restore", snapshot, "--data-dir", s.DataDir, "--name", s.Name,
+			"--initial-cluster", s.Name+"="+https(s.PeerURL), "--initial-advertise-peer-urls", https(s.PeerURL)).Expect(t, 0, "")
+		l.useTLS(s, l.certs)
+		s.AddArgs("--initial-cluster", s.Cluster)
+	}
+	l.launch(l.Members...)
+	for _, s := range l.Members {
+		s.AwaitLog(t, "separate clusters are running")
+	}
 }
 
 func TestBehindTCPProxies(t *testing.T) {

@@ -22,6 +22,7 @@ static struct member_view restored_view(uint64_t restored_ms, uint64_t origin)
     return (struct member_view){
         .identity = {.origin = origin, .restored_ms = restored_ms},
         .cluster_id = CLUSTER_ID,
+        .term = 1,
         .idle_ms = 1,
         .follows_restores = true};
 }
@@ -56,8 +57,9 @@ static void only_data_from_before_the_restore_is_given_up(void **state)
     assert_int_equal(compare(own,
                              old_view(3, RESTORE_AGE_MS - COMPARE_TIMEOUT_MS),
                              unstarted),
-                     COMPARE_OUTDATED);
-    assert_int_equal(compare(own, old_view(3, 0), unstarted), COMPARE_OUTDATED);
+                     COMPARE_UNREMARKABLE);
+    assert_int_equal(compare(own, old_view(3, 0), unstarted),
+                     COMPARE_UNREMARKABLE);
 }
 
 static void a_clock_that_was_set_back_costs_no_data(void **state)
@@ -73,7 +75,7 @@ static void a_clock_that_was_set_back_costs_no_data(void **state)
     assert_int_equal(compare_age_ms(2, 1), 0);
 }
 
-static void a_member_is_told_to_join_once(void **state)
+static void a_member_is_asked_to_join_once(void **state)
 {
     struct member_view own = restored_view(RESTORED_MS, 7);
     struct member_view joiner = {.member_id = CALLER_ID,
@@ -91,6 +93,23 @@ static void a_member_is_told_to_join_once(void **state)
     started.unstarted_id = 0;
     assert_int_equal(compare(own, old_view(3, UINT64_MAX), started),
                      COMPARE_IDLE);
+}
+
+static void only_the_leader_of_a_used_restore_admits_a_member(void **state)
+{
+    struct member_view own = restored_view(RESTORED_MS, 7);
+    struct member_view empty = {
+        .idle_ms = UINT64_MAX, .has_empty_log = true, .follows_restores = true};
+    struct compare_facts facts = unstarted;
+
+    (void)state;
+    own.term = 2;
+    assert_int_equal(compare(own, empty, facts), COMPARE_TOO_EARLY);
+    own.idle_ms = 0;
+    own.has_leader = true;
+    assert_int_equal(compare(own, empty, facts), COMPARE_TOO_EARLY);
+    facts.is_leader = true;
+    assert_int_equal(compare(own, empty, facts), COMPARE_RESTORED);
 }
 
 static void a_member_without_auto_rejoin_keeps_its_data(void **state)
@@ -132,11 +151,32 @@ static void a_restored_member_first_asks_whether_it_is_outdated(void **state)
                      COMPARE_IDLE);
 }
 
+static void a_joiner_does_not_abandon_the_restore(void **state)
+{
+    struct member_view joiner = restored_view(RESTORED_MS, 7);
+
+    (void)state;
+    joiner.idle_ms = UINT64_MAX;
+    joiner.has_empty_log = true;
+    assert_int_equal(
+        compare(old_view(3, RESTORE_AGE_MS + 1), joiner, unstarted),
+        COMPARE_IDLE);
+}
+
+static void an_abandoned_restore_admits_no_member(void **state)
+{
+    (void)state;
+    assert_int_equal(compare(restored_view(IDENTITY_RESTORE_ABANDONED, 7),
+                             old_view(3, UINT64_MAX), unstarted),
+                     COMPARE_IDLE);
+}
+
 static void a_restore_that_has_served_is_not_abandoned(void **state)
 {
     struct member_view own = restored_view(RESTORED_MS, 7);
 
     (void)state;
+    own.term = 2;
     own.identity.history = 9;
     own.idle_ms = 0;
     own.has_leader = true;
@@ -172,13 +212,15 @@ static void a_description_keeps_all_64_bits(void **state)
     char *text;
 
     (void)state;
-    sent.member_id = sent.cluster_id = sent.idle_ms = UINT64_MAX - 1;
+    sent.member_id = sent.cluster_id = sent.term = sent.idle_ms =
+        UINT64_MAX - 1;
     text = member_view_format(&sent, (const char *const[]){"http://a:1", NULL});
     assert_int_equal(member_view_parse(bytes_of_string(text), &received), 0);
     assert_int_equal(received.identity.origin, UINT64_MAX);
     assert_int_equal(received.identity.restored_ms, RESTORED_MS);
     assert_int_equal(received.member_id, UINT64_MAX - 1);
     assert_int_equal(received.cluster_id, UINT64_MAX - 1);
+    assert_int_equal(received.term, UINT64_MAX - 1);
     assert_int_equal(received.idle_ms, UINT64_MAX - 1);
     assert_true(received.follows_restores);
     assert_int_equal(member_view_parse(bytes_of_string("{}"), &received),
@@ -209,10 +251,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_data_from_before_the_restore_is_given_up),
         cmocka_unit_test(a_clock_that_was_set_back_costs_no_data),
-        cmocka_unit_test(a_member_is_told_to_join_once),
+        cmocka_unit_test(a_member_is_asked_to_join_once),
+        cmocka_unit_test(only_the_leader_of_a_used_restore_admits_a_member),
         cmocka_unit_test(a_member_without_auto_rejoin_keeps_its_data),
         cmocka_unit_test(exactly_one_of_two_restores_wins),
         cmocka_unit_test(a_restored_member_first_asks_whether_it_is_outdated),
+        cmocka_unit_test(a_joiner_does_not_abandon_the_restore),
+        cmocka_unit_test(an_abandoned_restore_admits_no_member),
         cmocka_unit_test(a_restore_that_has_served_is_not_abandoned),
         cmocka_unit_test(
             separate_clusters_have_two_leaders_and_name_each_other),
