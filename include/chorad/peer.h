@@ -268,8 +268,8 @@ struct peers_call {
     void (*done)(struct peers_call *call, int err, unsigned status,
                  struct bytes body);
     void *arg;
-    uint64_t
-        cluster_id; /* for `done`: the response's X-Etcd-Cluster-ID; 0: none */
+    /* For `done`: the response's X-Etcd-Cluster-ID, or 0. */
+    uint64_t cluster_id;
 
     void *inner; /* private to the transport */
 };

@@ -62,7 +62,7 @@ static bool may_seem_later(const struct member_view *own,
                            const struct compare_facts *facts)
 {
     return caller->idle_ms > 0 &&
-           caller->idle_ms + COMPARE_TIMEOUT_MS >
+           caller->idle_ms + COMPARE_TIMEOUT_MS + facts->longest_pause_ms >
                compare_age_ms(own->identity.restored_ms, facts->now_ms);
 }
 
@@ -76,12 +76,22 @@ static bool outdates_restore(const struct member_view *own,
            own->idle_ms < caller->idle_ms;
 }
 
-/* After an election, any member but the leader may have missed that the caller has joined,
- * acknowledged writes and lost its data. The caller must not get its vote back. */
+/* The caller has data from before the restore, or has just moved that aside. */
+static bool has_never_joined(const struct member_view *caller,
+                             const struct compare_facts *facts)
+{
+    return caller->term > 1 || caller->pending_id == facts->unstarted_id;
+}
+
+/* After an election, any member but the leader may have missed that an empty caller has joined,
+ * acknowledged writes and lost its data. That caller must not get its vote back. */
 static bool may_admit(const struct member_view *own,
+                      const struct member_view *caller,
                       const struct compare_facts *facts)
 {
-    return !facts->awaits_peers && (facts->is_leader || is_unused_restore(own));
+    return !facts->awaits_peers &&
+           (facts->is_leader || is_unused_restore(own) ||
+            has_never_joined(caller, facts));
 }
 
 bool compare_announces_restore(const struct member_view *own,
@@ -100,10 +110,11 @@ enum comparison compare_members(const struct member_view *own,
         bool precedes = precedes_restore(own, caller, facts);
 
         if (precedes && caller->follows_restores)
-            return may_admit(own, facts) ? COMPARE_RESTORED : COMPARE_TOO_EARLY;
+            return may_admit(own, caller, facts) ? COMPARE_RESTORED
+                                                 : COMPARE_TOO_EARLY;
         if (!precedes && is_unused_restore(own) && !is_unused_restore(caller))
             return may_seem_later(own, caller, facts) ? COMPARE_TOO_CLOSE
-                                                      : COMPARE_UNREMARKABLE;
+                                                      : COMPARE_OUTDATED;
     }
     if (facts->names_caller && outdates_restore(own, caller))
         return COMPARE_CALLER_OUTDATED;

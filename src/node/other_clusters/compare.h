@@ -23,11 +23,12 @@ enum comparison {
     COMPARE_UNREMARKABLE = 204,
     /* Each of the two has a leader of its own. */
     COMPARE_SEPARATE = 409,
-    /* The responder has run since the caller's restore, which is therefore abandoned. A restored
-     * member never concludes that from a request, whose delay makes the caller seem later. */
+    /* The caller has run since the responder's restore, which is therefore abandoned. */
+    COMPARE_OUTDATED = 410,
+    /* The same with the two members exchanged. */
     COMPARE_CALLER_OUTDATED = 412,
     /* COMPARE_RESTORED must wait, because the responder is still asking its own peers, or
-     * because its cluster has had an election and it is not the leader. */
+     * because only the leader can know that the caller has not joined before. */
     COMPARE_TOO_EARLY = 425,
     /* The request's delay may hide that the caller precedes the restore. It must ask again. */
     COMPARE_TOO_CLOSE = 503,
@@ -37,8 +38,9 @@ struct member_view {
     struct identity identity;
     uint64_t member_id; /* 0 until Raft is open */
     uint64_t cluster_id;
-    uint64_t term;    /* Raft's current one; 0 until the WAL is read */
-    uint64_t idle_ms; /* since it last had a leader; 0 while it has one */
+    uint64_t pending_id; /* the member id in its rejoin.pending, or 0 */
+    uint64_t term;       /* Raft's current one; 0 until the WAL is read */
+    uint64_t idle_ms;    /* since it last had a leader; 0 while it has one */
     bool has_leader;
     bool has_empty_log;
     bool follows_restores;
@@ -55,7 +57,9 @@ struct compare_facts {
     uint64_t unstarted_id;
     bool is_leader;
     bool awaits_peers; /* see other_clusters.h */
-    uint64_t now_ms;   /* on its wall clock */
+    /* The longest pause of its event loop, during which a request may have waited. */
+    uint64_t longest_pause_ms;
+    uint64_t now_ms; /* on its wall clock */
 };
 
 enum comparison compare_members(const struct member_view *own,

@@ -22,7 +22,9 @@ void others_abandon_restore(struct other_clusters *others, const char *url)
                 "to discard the writes of the other members, stop all "
                 "members, restore again, and start all members together. "
                 "To keep them, stop this member, move its "
-                "data away and start it, so that it rejoins"));
+                "data away and start it, so that it rejoins. If that peer has "
+                "logged that its WAL is from the future, move the peer's data "
+                "away before you restore again"));
     standing_abandon_restore(standing);
 }
 

@@ -45,7 +45,9 @@ void others_report_separate(struct other_clusters *others)
             LOG_STR("remedy",
                     "stop the clients, save a snapshot of each cluster, "
                     "and restore all members from the one that you want "
-                    "to keep. If the clusters are meant to be separate, "
+                    "to keep. On managed hosts, run `chorad cluster restore "
+                    "--join HOST_TO_KEEP` on the others instead. If the "
+                    "clusters are meant to be separate, "
                     "remove each other's members from --initial-cluster "
                     "and from the member lists"));
     buf_close(&urls);

@@ -54,6 +54,8 @@ static struct compare_facts gather_caller_facts(
         .unstarted_id = is_unstarted ? listed->id : 0,
         .is_leader = members->engine->leader == members->domain->member_id,
         .awaits_peers = others->wait_ends_ns != 0,
+        .longest_pause_ms =
+            others_longest_pause_ns(others, clock_mono_ns()) / NS_PER_MS,
         .now_ms = clock_wall_ns() / NS_PER_MS,
     };
 }
@@ -86,6 +88,8 @@ static void respond_to_view(struct other_clusters *others,
         others_note_unnamed_caller(others, urls[0]);
     if (facts.names_caller && compare_announces_restore(&own, caller))
         others_prolong_wait(others);
+    if (result == COMPARE_OUTDATED)
+        others_abandon_restore(others, urls[0]);
     if (result == COMPARE_RESTORED)
         respond_with_members(others->members, request);
     else

@@ -17,15 +17,16 @@ char *member_view_format(const struct member_view *view,
 
     buf_printf(&text, "{\"identity\":\"");
     identity_format(&view->identity, &text);
-    buf_printf(&text,
-               "\",\"memberID\":%" PRId64 ",\"clusterID\":%" PRId64
-               ",\"term\":%" PRId64 ",\"idleMs\":%" PRId64
-               ",\"hasLeader\":%d,\"hasEmptyLog\":%d,\"followsRestores\":%d"
-               ",\"listsRecipient\":%d,\"isOpening\":%d,%s",
-               (int64_t)view->member_id, (int64_t)view->cluster_id,
-               (int64_t)view->term, (int64_t)view->idle_ms, view->has_leader,
-               view->has_empty_log, view->follows_restores,
-               view->lists_recipient, view->is_opening, member + 1);
+    buf_printf(
+        &text,
+        "\",\"memberID\":%" PRId64 ",\"clusterID\":%" PRId64
+        ",\"pendingID\":%" PRId64 ",\"term\":%" PRId64 ",\"idleMs\":%" PRId64
+        ",\"hasLeader\":%d,\"hasEmptyLog\":%d,\"followsRestores\":%d"
+        ",\"listsRecipient\":%d,\"isOpening\":%d,%s",
+        (int64_t)view->member_id, (int64_t)view->cluster_id,
+        (int64_t)view->pending_id, (int64_t)view->term, (int64_t)view->idle_ms,
+        view->has_leader, view->has_empty_log, view->follows_restores,
+        view->lists_recipient, view->is_opening, member + 1);
     buf_append(&text, "", 1);
     free(member);
     return (char *)text.data;
@@ -41,6 +42,7 @@ int member_view_parse(struct bytes text, struct member_view *view)
     *view = (struct member_view){
         .member_id = (uint64_t)json_int64(object, "memberID"),
         .cluster_id = (uint64_t)json_int64(object, "clusterID"),
+        .pending_id = (uint64_t)json_int64(object, "pendingID"),
         .term = (uint64_t)json_int64(object, "term"),
         .idle_ms = (uint64_t)json_int64(object, "idleMs"),
         .has_leader = json_int64(object, "hasLeader") != 0,

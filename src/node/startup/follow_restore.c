@@ -9,7 +9,7 @@
 
 /* Opening a WAL can write to it, so its modification time counts only if it has new entries.
  * fdatasync need not store that time, but those entries were written after the previous startup. */
-struct identity_idle boot_idle(const struct boot *boot)
+static struct identity_idle boot_idle(const struct boot *boot)
 {
     uint64_t index = wal_contents_last(&boot->log);
     uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
@@ -22,11 +22,28 @@ struct identity_idle boot_idle(const struct boot *boot)
             startup_is(&boot->facts, WAL_DAMAGED) ? boot->wal_modified_ms : 0;
     else if (saved->index == idle.index && saved->term == idle.term)
         idle.since_ms = saved->since_ms;
-    else
+    else if (boot->identity.startup_ms <= now_ms)
         idle.since_ms = MAX(idle.since_ms, boot->identity.startup_ms);
-    /* After the clock was set back, a time in the future would outdate every restore. */
-    idle.since_ms = MIN(idle.since_ms, now_ms);
     return idle;
+}
+
+int boot_note_idle(const struct boot *boot, struct errmsg *msg)
+{
+    const struct startup *startup = boot->startup;
+    struct identity_idle idle = boot_idle(boot);
+
+    startup->other_clusters->idle_since_ms = idle.since_ms;
+    if (!startup->config->follows_restores)
+        return 0;
+    /* The clock may be wrong now rather than then, so the time is kept. */
+    if (idle.since_ms > clock_wall_ns() / NS_PER_MS)
+        log_warn(
+            "the WAL is from the future, so this member follows no restore "
+            "until it has had a leader",
+            LOG_U64("modified-unix-ms", idle.since_ms),
+            LOG_STR("remedy", "correct the clock if it is behind. Otherwise, "
+                              "move this member's data away before a restore"));
+    return standing_note_idle(startup->standing, idle, msg);
 }
 
 char *boot_describe_member(const struct boot *boot)
@@ -34,6 +51,7 @@ char *boot_describe_member(const struct boot *boot)
     uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
     struct member_view view = {
         .idle_ms = compare_age_ms(boot_idle(boot).since_ms, now_ms),
+        .pending_id = boot->saved.self,
         .has_empty_log = !boot_has_data(boot),
         .follows_restores = true,
     };
@@ -58,7 +76,8 @@ bool boot_is_interrupted_join(const struct boot *boot)
 }
 
 /* rejoin.pending keeps the emptied member from founding a cluster if the restored one is
- * unreachable after the restart. */
+ * unreachable after the restart. It has the id that the restored cluster lists, unlike that of a
+ * rejoin, which shows that the member has not used this id yet. */
 int boot_yield_to_restore(const struct boot *boot, struct errmsg *msg)
 {
     const struct node_config *config = boot->startup->config;
@@ -74,5 +93,7 @@ int boot_yield_to_restore(const struct boot *boot, struct errmsg *msg)
         "moved the data from before the restore aside",
         LOG_STR("path", data_path(config->data_dir, name.text).text),
         LOG_STR("remedy", "delete it once you have checked the restored data"));
+    boot->start->self =
+        report_listed_at(&boot->report.members, config->peer_urls)->id;
     return rejoin_write_pending(config, boot->start, msg);
 }

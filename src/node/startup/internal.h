@@ -124,7 +124,8 @@ int boot_inspect_restore(struct boot *boot, bool marked, struct errmsg *msg);
 
 /* ---- follow_restore.c ---- */
 
-struct identity_idle boot_idle(const struct boot *boot);
+/* Finds and records the time of the WAL's last entry. Call it once the identity is loaded. */
+int boot_note_idle(const struct boot *boot, struct errmsg *msg);
 /* Returns the body of GET COMPARE_PATH. The caller frees it. */
 char *boot_describe_member(const struct boot *boot);
 /* Whether the member had joined a cluster, but stopped before it received an entry. */

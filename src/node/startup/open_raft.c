@@ -113,9 +113,8 @@ static int load_member(struct boot *boot, enum startup_action action,
         err =
             standing_load_identity(startup->standing, startup->wal_dir,
                                    boot->start, boot->log.hard_state.term, msg);
-    startup->other_clusters->idle_since_ms = boot_idle(boot).since_ms;
-    if (err == 0 && startup->config->follows_restores)
-        err = standing_note_idle(startup->standing, boot_idle(boot), msg);
+    if (err == 0)
+        err = boot_note_idle(boot, msg);
     if (err < 0)
         return err;
     return standing_note_force_flag(startup->standing,

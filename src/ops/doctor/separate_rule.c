@@ -3,19 +3,22 @@
 
 static void report_separate(struct diagnosis *d, const char *problem)
 {
+    const char *remedy = diagnosis_format(
+        d,
+        "If they should be one cluster, stop the clients, save a snapshot of "
+        "each, and %s They cannot be merged. If they should be separate, "
+        "remove the other cluster's members from --endpoints and "
+        "--initial-cluster, and with \"etcdctl member remove\".",
+        doctor_is_managed(d->cluster)
+            ? "choose the one to keep. On each host of the other one, stop the "
+              "member and run \"chorad cluster restore --join HOST_TO_KEEP\". "
+              "Remove and erase no host before that."
+            : "restore the cluster from the one that you want to keep.");
+
     diagnosis_report(
-        d, (struct finding){
-               DOCTOR_CRITICAL, problem,
-               remedy_in_compose(
-                   d,
-                   "If they should be one cluster, stop the clients, save a "
-                   "snapshot of each, and restore the cluster from the one "
-                   "that you want to keep. They cannot be merged. If they "
-                   "should be separate, remove the other cluster's "
-                   "members from --endpoints and --initial-cluster, and with "
-                   "\"etcdctl member remove\".",
-                   COMPOSE_RESTORE),
-               NULL});
+        d,
+        (struct finding){DOCTOR_CRITICAL, problem,
+                         remedy_in_compose(d, remedy, COMPOSE_RESTORE), NULL});
 }
 
 /* One member is enough, because it compares itself with the peers that it names. */

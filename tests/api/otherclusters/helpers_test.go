@@ -117,6 +117,11 @@ func oldStores(t *testing.T, m *harness.Server) []string {
 	return found
 }
 
+func damageStore(t *testing.T, m *harness.Server) {
+	t.Helper()
+	harness.WriteFile(t, filepath.Join(m.DataDir, "member", "kv", "data.mdb"), strings.Repeat("damage", 9000), 0o600)
+}
+
 func lastSegment(t *testing.T, m *harness.Server) string {
 	t.Helper()
 	segments, err := filepath.Glob(filepath.Join(m.DataDir, "member", "wal", "*.wal"))

@@ -76,8 +76,9 @@ func TestADamagedAndALateMemberFollowARestore(t *testing.T) {
 	s.stop()
 	s.launch(restored, damaged)
 	s.requireKeys("kept", restored, damaged)
+	restored.Kill()
 	s.launch(late)
-	s.requireKeys("kept", s.Members...)
+	s.requireKeys("kept", damaged, late)
 }
 
 // The lagging member has not seen the other one join, and lacks the write that it acknowledged.
@@ -104,7 +105,7 @@ func TestAnEmptiedMemberDoesNotFollowARestoreTwice(t *testing.T) {
 }
 
 // The clock was ahead while the old cluster ran, and has been corrected.
-func TestAWALFromTheFutureOutdatesOnlyOneRestore(t *testing.T) {
+func TestAWALFromTheFutureIsNamed(t *testing.T) {
 	t.Parallel()
 	s := startComposeSite(t)
 	restored, ahead := s.Members[0], s.Members[2]
@@ -112,8 +113,10 @@ func TestAWALFromTheFutureOutdatesOnlyOneRestore(t *testing.T) {
 	empty(t, s.Members[1])
 	s.restore(restored)
 	s.launch(restored, ahead)
+	ahead.AwaitLog(t, "the WAL is from the future")
 	restored.AwaitLog(t, "this restore was abandoned")
 	s.stop()
+	empty(t, ahead)
 	s.restore(restored)
 	s.launch(s.Members...)
 	s.requireKeys("kept", s.Members...)
@@ -123,7 +126,7 @@ func TestMembersWithDamagedStoresFollowARestore(t *testing.T) {
 	t.Parallel()
 	s := startComposeSite(t)
 	for _, m := range s.Members[1:] {
-		harness.WriteFile(t, filepath.Join(m.DataDir, "member", "kv", "data.mdb"), strings.Repeat("damage", 9000), 0o600)
+		damageStore(t, m)
 		// These bytes look like a torn write, which the next startup removes.
 		segment, err := os.OpenFile(lastSegment(t, m), os.O_WRONLY|os.O_APPEND, 0)
 		harness.Must(t, err)
@@ -168,6 +171,22 @@ func TestWritesAfterARestoreAreNotGivenUp(t *testing.T) {
 	if restored.Etcdctl("--command-timeout=5s", "put", "stale", "v").Code == 0 {
 		t.Fatalf("the abandoned restore accepts writes\n%s", others[0].LogTail(30))
 	}
+}
+
+// This member waits in its startup, so it sends requests but responds to none.
+func TestADamagedMemberWithNewerWritesStopsARestore(t *testing.T) {
+	t.Parallel()
+	s := startComposeSite(t)
+	restored, damaged := s.Members[0], s.Members[2]
+	s.restore(restored)
+	// A request may be 2 s old, so the write must be that much later than the restore.
+	time.Sleep(3 * time.Second)
+	s.launch(s.Members[1:]...)
+	put(t, damaged, "newest")
+	s.stop()
+	damageStore(t, damaged)
+	s.launch(restored, damaged)
+	restored.AwaitLog(t, "this restore was abandoned")
 }
 
 // A power loss can keep a WAL's entries, but not its modification time.

@@ -33,6 +33,7 @@ static struct member_view old_view(uint64_t history, uint64_t idle_ms)
     return (struct member_view){.identity = {.origin = 1, .history = history},
                                 .member_id = CALLER_ID,
                                 .cluster_id = CLUSTER_ID,
+                                .term = 2,
                                 .idle_ms = idle_ms,
                                 .has_leader = idle_ms == 0,
                                 .follows_restores = true};
@@ -57,9 +58,20 @@ static void only_data_from_before_the_restore_is_given_up(void **state)
     assert_int_equal(compare(own,
                              old_view(3, RESTORE_AGE_MS - COMPARE_TIMEOUT_MS),
                              unstarted),
-                     COMPARE_UNREMARKABLE);
-    assert_int_equal(compare(own, old_view(3, 0), unstarted),
-                     COMPARE_UNREMARKABLE);
+                     COMPARE_OUTDATED);
+    assert_int_equal(compare(own, old_view(3, 0), unstarted), COMPARE_OUTDATED);
+}
+
+static void a_request_that_has_waited_abandons_no_restore(void **state)
+{
+    struct compare_facts facts = unstarted;
+
+    (void)state;
+    facts.longest_pause_ms = 1;
+    assert_int_equal(compare(restored_view(RESTORED_MS, 7),
+                             old_view(3, RESTORE_AGE_MS - COMPARE_TIMEOUT_MS),
+                             facts),
+                     COMPARE_TOO_CLOSE);
 }
 
 static void a_clock_that_was_set_back_costs_no_data(void **state)
@@ -95,7 +107,7 @@ static void a_member_is_asked_to_join_once(void **state)
                      COMPARE_IDLE);
 }
 
-static void only_the_leader_of_a_used_restore_admits_a_member(void **state)
+static void only_the_leader_admits_a_member_that_has_lost_its_data(void **state)
 {
     struct member_view own = restored_view(RESTORED_MS, 7);
     struct member_view empty = {
@@ -105,6 +117,11 @@ static void only_the_leader_of_a_used_restore_admits_a_member(void **state)
     (void)state;
     own.term = 2;
     assert_int_equal(compare(own, empty, facts), COMPARE_TOO_EARLY);
+    assert_int_equal(compare(own, old_view(3, UINT64_MAX), facts),
+                     COMPARE_RESTORED);
+    empty.pending_id = CALLER_ID;
+    assert_int_equal(compare(own, empty, facts), COMPARE_RESTORED);
+    empty.pending_id = CALLER_ID + 1;
     own.idle_ms = 0;
     own.has_leader = true;
     assert_int_equal(compare(own, empty, facts), COMPARE_TOO_EARLY);
@@ -250,9 +267,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_data_from_before_the_restore_is_given_up),
+        cmocka_unit_test(a_request_that_has_waited_abandons_no_restore),
         cmocka_unit_test(a_clock_that_was_set_back_costs_no_data),
         cmocka_unit_test(a_member_is_asked_to_join_once),
-        cmocka_unit_test(only_the_leader_of_a_used_restore_admits_a_member),
+        cmocka_unit_test(
+            only_the_leader_admits_a_member_that_has_lost_its_data),
         cmocka_unit_test(a_member_without_auto_rejoin_keeps_its_data),
         cmocka_unit_test(exactly_one_of_two_restores_wins),
         cmocka_unit_test(a_restored_member_first_asks_whether_it_is_outdated),
