@@ -411,6 +411,9 @@ static int renew_credentials(struct issuer *is)
 
 static int renew_application(struct app_session *s)
 {
+    bool was_revoked =
+        s->credentials.has_certificate &&
+        s->credentials.certificate.number < s->credentials.revocation;
     struct issuer is;
     int err = open_issuer(&is, s);
 
@@ -428,6 +431,10 @@ static int renew_application(struct app_session *s)
         renews_password(&is)
             ? "Its old password no longer works."
             : "Certificates that are not revoked work until they expire.");
+    if (was_revoked)
+        (void)printf("It was revoked, and now has access again. To end that, "
+                     "run \"chorad app revoke %s\".\n",
+                     s->shown);
     print_folder(&is);
     if (needs_password(&is) && is.folder.password == NULL)
         (void)puts("Its password is unchanged, so add the file \"password\" "

@@ -128,7 +128,7 @@ static const char *certificate_cell(struct app_session *s,
     if (strcmp(state, "revoked") == 0)
         return state;
     if (strcmp(state, "unknown") == 0)
-        return "unknown since a restore";
+        return "revoked before a restore";
     if (strcmp(state, "untrusted") == 0)
         return "of another CA (renew)";
     return arena_take_string(
@@ -251,12 +251,12 @@ static void explain_unknown(const struct listing *listing)
 {
     for (size_t i = 0; i < listing->count; i++)
         if (strcmp(listing->items[i].state, "unknown") == 0) {
-            (void)fputs(
-                "A certificate is unknown if a restore or a recovery may have "
-                "lost the record of a renewal, whose certificate still works. "
-                "To settle that, run \"chorad app renew\" or \"chorad app "
-                "revoke\" for the application.\n",
-                stderr);
+            (void)fputs("If a certificate was revoked before a restore or a "
+                        "recovery, that may have lost the record of a later "
+                        "renewal, whose certificate still works. To keep the "
+                        "application out, run \"chorad app revoke\" again. Run "
+                        "\"chorad app renew\" only to give it access again.\n",
+                        stderr);
             return;
         }
 }

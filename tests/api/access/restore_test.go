@@ -261,7 +261,7 @@ func TestListAfterALostRenewal(t *testing.T) {
 		requireAccepted(h, renewed.tls(t, "client"))
 		requireStates(h, map[string]string{"shop": state})
 	}
-	app(h, "list").Expect(t, 0, "shop +unknown since a restore")
+	app(h, "list").Expect(t, 0, "shop +revoked before a restore")
 	h.Run("rotate-ca", "start")
 	h.Fails("application shop may have a certificate", "rotate-ca", "switch")
 	revokeEverywhere(h, "revoke", "shop")
