@@ -43,6 +43,8 @@ services:
         cp /certs/ca.pem /certs/client.pem /certs/client.key /certs/client/
         chown -R chorad:chorad /certs
     volumes: ["etcd-certs:/certs"]
+    # Each of its containers would otherwise leave an empty volume behind.
+    tmpfs: [/etcd-data]
 
   etcd1:
     <<: *member

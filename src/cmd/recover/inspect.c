@@ -141,9 +141,9 @@ static void inspect_identity(struct check *c, struct recovery_report *report)
         check_found(c, "%s", msg.text);
     /* Its revision is higher than that of the others, so it would seem the best choice. */
     if (report->identity.restored_ms == IDENTITY_RESTORE_ABANDONED)
-        check_found(c, "this member's restore was abandoned, because another "
-                       "member has newer writes; recover that member, or "
-                       "restore again to discard them");
+        check_found(c, "its restore was abandoned, because another member has "
+                       "newer writes; recover one of the others, or restore "
+                       "again to discard those writes");
 }
 
 int recover_inspect(struct check *c, const struct options *options,
@@ -184,7 +184,7 @@ int recover_inspect(struct check *c, const struct options *options,
     report->identity.wal_unchecked |= c->is_store_lost;
     if (recovery_find_member(report, report->member_id) == NULL)
         check_found(c, "this member was removed from the cluster, or has not "
-                       "finished joining it");
+                       "finished joining it, as after the loss of its data");
     if (c->n > 0)
         recovery_set_text(report->problem, sizeof(report->problem),
                           c->problems[0]);

@@ -132,7 +132,7 @@ int recovery_choose(struct recovery_plan *plan, struct errmsg *msg)
         return err_set(msg, ERR_NOTFOUND,
                        "no inspected directory can be recovered; inspect "
                        "another member, or restore a backup with `chorad "
-                       "snapshot restore`");
+                       "backup restore` or `chorad snapshot restore`");
     plan->chosen = best;
     return 0;
 }

@@ -71,6 +71,11 @@ func TestRestore(t *testing.T) {
 		l := c.start()
 		c.follow("back-up-to-the-host")
 
+		c.shell("docker exec etcd1 etcdctl put /shop/greeting hello")
+		good := l.awaitWrite()
+		c.shell("docker exec etcd1 etcdctl del /shop/greeting")
+		c.follow("undo-a-mistake", "1234", fmt.Sprint(good))
+
 		t.Log("to a revision, on the old volumes")
 		revision := c.backUp(l)
 		l.check(c.restore(l, revision, "from-the-continuous-backup", "backup restore", fmt.Sprint("backup restore --to-revision ", revision))...)
