@@ -251,9 +251,9 @@ static void explain_unknown(const struct listing *listing)
 {
     for (size_t i = 0; i < listing->count; i++)
         if (strcmp(listing->items[i].state, "unknown") == 0) {
-            (void)fputs("If a certificate was revoked before a restore or a "
-                        "recovery, that may have lost the record of a later "
-                        "renewal, whose certificate still works. To keep the "
+            (void)fputs("A restore or a recovery can lose the record of a "
+                        "renewal, so an application that was revoked before it "
+                        "may have a certificate that works. To keep the "
                         "application out, run \"chorad app revoke\" again. Run "
                         "\"chorad app renew\" only to give it access again.\n",
                         stderr);
