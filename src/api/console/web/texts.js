@@ -424,7 +424,7 @@ export const texts = {
     none: "None recorded",
     noneSinceRevocation: "None recorded; earlier ones are revoked",
     revoked: "Revoked",
-    unknown: "Unknown since a restore",
+    unknown: "Revoked before a restore",
     untrusted: "Of another CA",
     gateway: "gateway",
     expires: (/** @type {string} */ date) => `Expires ${date}`,
