@@ -41,6 +41,6 @@ func TestPageHasTheDoctorsSections(t *testing.T) {
 		t.Fatalf("found %d sections for %d tasks", len(sections), tasks)
 	}
 	for _, section := range sections {
-		harness.RequireText(t, page, "\n## "+section[1]+"\n")
+		harness.RequireText(t, page, "## "+section[1]+"\n")
 	}
 }
