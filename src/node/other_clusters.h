@@ -47,8 +47,6 @@ struct other_clusters {
     char *unnamed_url;
     uint64_t unnamed_ends_ns;
 
-    uint64_t tick_ns; /* the time of the last one */
-    uint64_t longest_pause_ns;
     uint64_t due_ns;
     uint64_t pause_ns;
     uint64_t separate_log_ns;

@@ -13,12 +13,21 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 
+#include <sys/param.h>
+
 /* Returns whether the last tick was over three heartbeat intervals ago, which
  * counts as a pause. */
 static bool slept(const struct engine *engine)
 {
     return clock_mono_ns() - engine->freshness.last_tick_ns >
            3 * engine->config.heartbeat_ms * NS_PER_MS;
+}
+
+uint64_t engine_longest_pause_ns(const struct engine *engine)
+{
+    uint64_t pause_ns = clock_mono_ns() - engine->freshness.last_tick_ns;
+
+    return MAX(engine->freshness.longest_pause_ns, pause_ns);
 }
 
 void engine_lose_freshness(struct engine *engine)
@@ -35,6 +44,7 @@ bool engine_is_fresh(const struct engine *engine)
 
 void engine_check_sleep(struct engine *engine)
 {
+    engine->freshness.longest_pause_ns = engine_longest_pause_ns(engine);
     if (!slept(engine))
         return;
     engine->freshness.awake_since_ns = clock_mono_ns();

@@ -23,6 +23,8 @@ void engine_await_index(struct engine *engine, struct node_barrier *barrier,
 
 /* ---- freshness.c ---- */
 
+/* Returns the longest time between two ticks, including the time since the last one. */
+uint64_t engine_longest_pause_ns(const struct engine *engine);
 /* Returns false if this member may be stale after a pause or a leader change. */
 bool engine_is_fresh(const struct engine *engine);
 
@@ -54,6 +56,7 @@ struct freshness {
     bool is_asking;
     struct node_barrier barrier;
     uint64_t last_tick_ns;
+    uint64_t longest_pause_ns; /* between two ticks */
     uint64_t awake_since_ns;
 };
 

@@ -19,9 +19,6 @@ struct named_peer {
 
 /* Compares with url_same_but_for_tls. `urls` ends in NULL, or is NULL. */
 bool others_has_url(const char *const *urls, const char *url);
-/* Returns the longest time between two ticks, including the time since the last one. */
-uint64_t others_longest_pause_ns(const struct other_clusters *others,
-                                 uint64_t now_ns);
 
 /* ---- wait.c ---- */
 

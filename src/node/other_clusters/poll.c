@@ -165,12 +165,6 @@ static void start_poll_round(struct other_clusters *others,
 
 /* ---- the module ---- */
 
-uint64_t others_longest_pause_ns(const struct other_clusters *others,
-                                 uint64_t now_ns)
-{
-    return MAX(others->longest_pause_ns, now_ns - MIN(now_ns, others->tick_ns));
-}
-
 void other_clusters_open(struct other_clusters *others)
 {
     others->separate_peers = metric_gauge(
@@ -181,7 +175,6 @@ void other_clusters_open(struct other_clusters *others)
         "chorad_restore_abandoned",
         "1 if the other members have not followed this member's restore.", NULL,
         0);
-    others->tick_ns = clock_mono_ns();
     if (others->members->config->follows_restores)
         others_begin_wait(others);
 }
@@ -192,8 +185,6 @@ void other_clusters_check(struct other_clusters *others, uint64_t now_ns)
 
     if (engine_ends(others->members->engine))
         return;
-    others->longest_pause_ns = others_longest_pause_ns(others, now_ns);
-    others->tick_ns = now_ns;
     others_check_wait(others, now_ns);
     others_check_own_restore(others, now_ns);
     if (others->n_calls == 0 && now_ns >= others->due_ns)

@@ -3,6 +3,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
+#include "node/engine/reads.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -55,7 +56,7 @@ static struct compare_facts gather_caller_facts(
         .is_leader = members->engine->leader == members->domain->member_id,
         .awaits_peers = others->wait_ends_ns != 0,
         .longest_pause_ms =
-            others_longest_pause_ns(others, clock_mono_ns()) / NS_PER_MS,
+            engine_longest_pause_ns(members->engine) / NS_PER_MS,
         .now_ms = clock_wall_ns() / NS_PER_MS,
     };
 }
