@@ -41,6 +41,8 @@ func TestPageHasTheDoctorsSections(t *testing.T) {
 		t.Fatalf("found %d sections for %d tasks", len(sections), tasks)
 	}
 	for _, section := range sections {
-		harness.RequireText(t, page, "## "+section[1]+"\n")
+		if !regexp.MustCompile(`(?m)^###? ` + regexp.QuoteMeta(section[1]) + `$`).MatchString(page) {
+			t.Errorf("the page has no section %q", section[1])
+		}
 	}
 }

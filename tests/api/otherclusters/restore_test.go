@@ -324,6 +324,9 @@ func TestAnEmptiedMemberDoesNotReviveAStaleRestore(t *testing.T) {
 	if strings.Contains(identity(emptied), "restored-ms") {
 		t.Fatalf("the emptied member has joined the abandoned restore\n%s", emptied.LogTail(30))
 	}
+	if restored.Etcdctl("--command-timeout=4s", "put", "stale", "v").Code == 0 {
+		t.Fatalf("the abandoned restore accepts writes\n%s", emptied.LogTail(30))
+	}
 }
 
 // An added member joins any cluster that expects it.
