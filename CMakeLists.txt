@@ -173,13 +173,27 @@ chorad_module(routes gateway http node)
 chorad_module(console grpc http node json PkgConfig::PCRE2)
 chorad_web(console)
 
-chorad_group(cmd)
+# The member's process. It is listed before the commands, so it cannot link one.
+chorad_group(server)
 chorad_module(config data_dir managed logrotate tls json base PkgConfig::YAML)
-chorad_module(discovery client config codec base)
-chorad_module(host config managed node objstore HEADERS cmd/host.h cmd/former_peers.h)
-chorad_module(next_start config auth filter objstore HEADERS cmd/next_start.h)
-chorad_module(app config next_start listener services routes console node peer tls json
-  discovery host resolv)
+chorad_module(discovery client config codec base resolv
+  HEADERS chorad/discovery.h server/discovery/discover_dns.h server/discovery/srv.h)
+chorad_module(host config managed node objstore HEADERS server/host.h server/former_peers.h)
+chorad_module(next_start config auth filter objstore HEADERS server/next_start.h)
+chorad_module(server_image config DIR image HEADERS server/image.h)
+chorad_module(server_checks next_start host DIR checks
+  HEADERS server/checks/dirs.h server/checks/host_checks.h server/checks/host_metrics.h
+    server/checks/setting_metrics.h)
+chorad_module(server_settings config services routes console
+  DIR settings HEADERS server/settings/settings.h)
+chorad_module(server_ports server_settings listener DIR ports
+  HEADERS server/ports/client_certificates.h server/ports/client_ports.h
+    server/ports/client_server.h server/ports/listen.h server/ports/standby.h)
+chorad_module(server_tls server_ports server_checks DIR tls
+  HEADERS server/tls/certificates.h server/tls/client_tls.h server/tls/peer_tls.h)
+chorad_module(server server_tls server_image discovery DIR run)
+
+chorad_group(cmd)
 # One folder for each family of commands. tool has the table that dispatches to them.
 chorad_module(cli config client snapshot json managed
   HEADERS cmd/cli.h cmd/connection.h cmd/member_settings.h)
@@ -199,16 +213,16 @@ chorad_module(cmd_doctor cmd_check doctor member_status curl_client managed next
 chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
 chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
 chorad_module(cmd_history cli audit backup DIR history HEADERS cmd/history.h)
-chorad_module(cmd_restore cmd_snapshot cmd_backup managed app quota_fit
+chorad_module(cmd_restore cmd_snapshot cmd_backup managed server_image quota_fit
   DIR restore HEADERS cmd/replacement.h cmd/restore_commands.h)
-chorad_module(cmd_cluster cmd_restore undo managed app objstore filter
+chorad_module(cmd_cluster cmd_restore undo managed host next_start objstore filter
   curl_client DIR cluster HEADERS cmd/cluster.h)
 chorad_module(tool cmd_snapshot cmd_hashkv cmd_defrag cmd_export cmd_certs cmd_recover
-  cmd_cluster cmd_doctor cmd_applications cmd_history app)
+  cmd_cluster cmd_doctor cmd_applications cmd_history)
 
-if(EXISTS ${CMAKE_SOURCE_DIR}/src/cmd/main.c)
-  add_executable(chorad src/cmd/main.c)
-  target_link_libraries(chorad PRIVATE tool app chorad_commit chorad_warnings)
+if(EXISTS ${CMAKE_SOURCE_DIR}/src/main/main.c)
+  add_executable(chorad src/main/main.c)
+  target_link_libraries(chorad PRIVATE tool server chorad_commit chorad_warnings)
   set_target_properties(chorad PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
   # gRPC's are loaded when they are needed, see src/net/client/core.h.

@@ -3,7 +3,7 @@
 # needs Kerberos' shared libraries, so both are built from Debian's source packages, which
 # packaging/tarball/build unpacks.
 set(sources ${CMAKE_SOURCE_DIR}/build/sources)
-add_library(static_support OBJECT EXCLUDE_FROM_ALL src/cmd/static/host.c src/cmd/static/linked.c)
+add_library(static_support OBJECT EXCLUDE_FROM_ALL src/main/static/host.c src/main/static/linked.c)
 target_include_directories(static_support PRIVATE src)
 target_link_libraries(static_support PRIVATE client curl_client chorad_warnings)
 if(NOT EXISTS ${sources} OR NOT CMAKE_BUILD_TYPE STREQUAL Release)
@@ -50,7 +50,7 @@ target_link_libraries(chorad_static PRIVATE chorad_commit -Wl,--start-group ${ar
   static_wslay ${curl_archive} ${UV_ARCHIVE} -lgrpc -lgpr -laddress_sorting -lupb -lre2 -lcares
   -lprotobuf-c -lnghttp2 -llmdb -ljson-c -lyaml -lssl -lcrypto -lz -lzstd -lexpat -lpcre2-8
   -lsodium -lcrypt -lhttp_parser ${newest_cxx_archive} -lresolv -lm -Wl,--end-group)
-# The map names the archives whose licences the tarball must include. src/cmd/static/host.c
+# The map names the archives whose licences the tarball must include. src/main/static/host.c
 # replaces _dl_open.
 target_link_options(chorad_static PRIVATE -static-pie -s -Wl,-z,relro,-z,now,--gc-sections
   -Wl,--wrap=_dl_open,-Map=chorad_static.map)

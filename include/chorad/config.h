@@ -318,6 +318,10 @@ int config_read_yaml(struct config *config, const char *yaml, size_t len,
 /* Runs the checks that depend only on the settings. ERR_INVALID with etcd's message. */
 int config_check(struct config *config, struct errmsg *msg);
 
+/* Writes the source address of the host's default route to `out`, as text. Sends no
+ * packets. ERR_NOTFOUND if there is no default route. */
+int config_default_host(char *out, size_t size);
+
 /* Derives the dependent settings: the initial cluster from the name, `default_host`
  * (NULL: unknown) as the advertised host when listening on 0.0.0.0, the data
  * directory, `members`, and values for the zeros that mean "default". If

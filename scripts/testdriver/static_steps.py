@@ -142,18 +142,18 @@ def _plant_include(ctx: Context) -> None:
                       else "chorad/node.h: No such file", cwd=RELEASE.path)
 
 
-def _plant_link(ctx: Context) -> None:
-    """Configures a copy of the project in which lease links node."""
+def _plant_link(ctx: Context, module: str, later: str) -> None:
+    """Configures a copy of the project in which a module links a later one."""
     copy = _fresh_folder(ctx, "link")
     for entry in ROOT.iterdir():
         if not entry.name.startswith(("build", ".", "CMakeLists.txt")):
             (copy / entry.name).symlink_to(entry)
     text = (ROOT / "CMakeLists.txt").read_text()
     (copy / "CMakeLists.txt").write_text(
-        text.replace("chorad_module(lease ", "chorad_module(lease node "))
-    ctx.check_rejects("layers: an upward link fails configuration",
+        text.replace(f"chorad_module({module} ", f"chorad_module({module} {later} "))
+    ctx.check_rejects(f"layers: configuration fails if {module} links {later}",
                       ["cmake", "-S", copy, "-B", copy / "build", "-G", "Ninja",
-                       console_option()], "module lease links node")
+                       console_option()], f"module {module} links {later}")
     shutil.rmtree(copy)
 
 
@@ -188,6 +188,7 @@ def layers(ctx: Context) -> None:
     ctx.check("layers hold", [ROOT / "scripts/layers", RELEASE.path])
     ctx.check("layers: no large call loops", [ROOT / "scripts/loops", RELEASE.path])
     _plant_include(ctx)
-    _plant_link(ctx)
+    _plant_link(ctx, "lease", "node")
+    _plant_link(ctx, "server", "cli")
     _plant_missing_link(ctx)
     _plant_loops(ctx)

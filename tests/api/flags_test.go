@@ -36,7 +36,7 @@ func TestFlagsPage(t *testing.T) {
 	stopping := section("Flags that are refused")
 	flag := regexp.MustCompile(
 		`FLAG\(\s*"([^"]+)",[^;]*?\b(FULL|NO_EFFECT|SILENT),`)
-	flags := flag.FindAllStringSubmatch(read("src/cmd/config/flags.def"), -1)
+	flags := flag.FindAllStringSubmatch(read("src/server/config/flags.def"), -1)
 	if len(flags) < 100 {
 		t.Fatalf("only %d flags", len(flags))
 	}

@@ -1,6 +1,6 @@
 /* What a discovery service says of a new cluster: the size in the first line,
  * then keys and members, a line each. */
-#include "cmd/discovery/internal.h"
+#include "server/discovery/internal.h"
 
 #include "chorad/base/check.h"
 

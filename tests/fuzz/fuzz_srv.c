@@ -1,5 +1,5 @@
 /* A name server's answer to the question for SRV records. */
-#include "cmd/app/srv.h"
+#include "server/discovery/srv.h"
 
 #include "chorad/base/check.h"
 

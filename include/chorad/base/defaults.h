@@ -1,5 +1,5 @@
 /* Defines the defaults that several modules use. The configuration's other defaults are
- * in cmd/config. */
+ * in server/config. */
 #ifndef CHORAD_BASE_DEFAULTS_H
 #define CHORAD_BASE_DEFAULTS_H
 

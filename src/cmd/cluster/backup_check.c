@@ -7,7 +7,7 @@
 #include "chorad/base/units.h"
 #include "chorad/config.h"
 #include "chorad/objstore.h"
-#include "cmd/host.h"
+#include "server/host.h"
 
 #include <inttypes.h>
 #include <linux/magic.h>

@@ -3,10 +3,10 @@
  * exists, a repeated command resumes the setup. */
 #include "restore.h"
 
-#include "chorad/app.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/client.h"
+#include "chorad/config.h"
 
 #include <stdlib.h>
 
@@ -24,7 +24,7 @@ static int describe_founder(struct new_host *new, const struct options *options,
         return err;
     new_host_system_name(short_name);
     if (!new->has_address &&
-        app_default_host(host->address, sizeof(host->address)) < 0)
+        config_default_host(host->address, sizeof(host->address)) < 0)
         memcpy(host->address, short_name, sizeof(host->address));
     if (managed_check_address(host->address, NULL) < 0)
         return err_set(msg, ERR_INVALID,

@@ -6,7 +6,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 #include "chorad/config.h"
-#include "cmd/next_start.h"
+#include "server/next_start.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -19,8 +19,8 @@
 
 #include "chorad/data_dir.h"
 #include "chorad/store.h"
-#include "cmd/former_peers.h"
 #include "cmd/replacement.h"
+#include "server/former_peers.h"
 
 #define RESTORE_REVISION "restored-revision"
 #define RESTORE_NEW_DATA "restoring"

@@ -6,8 +6,8 @@
 
 #include "chorad/base/spelling.h"
 #include "chorad/base/units.h"
-#include "cmd/host.h"
 #include "rpc_maintenance.pb-c.h"
+#include "server/host.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>

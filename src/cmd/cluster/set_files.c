@@ -4,7 +4,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
-#include "cmd/next_start.h"
+#include "server/next_start.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #include "chorad/base/file.h"
 #include "chorad/base/quote.h"
 #include "chorad/managed.h"
-#include "cmd/next_start.h"
+#include "server/next_start.h"
 
 #include <stdlib.h>
 #include <sys/fsuid.h>

@@ -6,7 +6,7 @@
 #include "chorad/base/file_system.h"
 #include "chorad/base/quote.h"
 #include "chorad/data_dir.h"
-#include "cmd/next_start.h"
+#include "server/next_start.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,11 +1,11 @@
 /* Reads the flags of the two restore commands, and completes them from a member's settings. */
 #include "internal.h"
 
-#include "chorad/app.h"
 #include "chorad/base/file.h"
 #include "chorad/base/quote.h"
 #include "cmd/restore_commands.h"
 #include "cmd/snapshot.h"
+#include "server/image.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -187,8 +187,8 @@ static int restore_as_member(struct restore_job *job, struct errmsg *msg)
         (void)fflush(stdout);
         print_single_member_hint(job);
     }
-    if (err == 0 && app_return_data(request->data_dir, request->wal_dir,
-                                    existing, &why) < 0)
+    if (err == 0 && image_return_data(request->data_dir, request->wal_dir,
+                                      existing, &why) < 0)
         (void)fprintf(stderr, "Warning: some files still belong to root: %s\n",
                       why.text);
     free(existing);

@@ -8,12 +8,12 @@
  * an interruption. The data and WAL directories may be mount points, so only their entries move. */
 #include "internal.h"
 
-#include "chorad/app.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/quote.h"
 #include "chorad/base/units.h"
+#include "server/image.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -133,7 +133,7 @@ static int install_new_data(void *arg, struct errmsg *msg)
     if (err < 0)
         return err;
     /* The owner of the old data is known only until that moves. The caller reports a failure. */
-    (void)app_return_data(w->new_data.text, w->new_wal.text, data_dir, NULL);
+    (void)image_return_data(w->new_data.text, w->new_wal.text, data_dir, NULL);
     err = data_old_move_aside(&w->move, &w->old_name, msg);
     /* The store comes last, so that it is never in place without its WAL. */
     if (err == 0 && wal_dir != NULL)

@@ -2,10 +2,10 @@
  * does, and passes files that root has created to the data's owner. */
 #include "internal.h"
 
-#include "chorad/app.h"
 #include "chorad/base/file.h"
 #include "cmd/restore.h"
 #include "cmd/restore_commands.h"
+#include "server/image.h"
 
 #include <stdlib.h>
 
@@ -34,7 +34,7 @@ int tool_run_in_image(const struct command *command, struct options options)
     existing = file_nearest_existing(data_dir);
     status = command->run(&options);
     if (status == EXIT_OK &&
-        app_return_data(data_dir, wal_dir, existing, &msg) < 0)
+        image_return_data(data_dir, wal_dir, existing, &msg) < 0)
         (void)fprintf(stderr, "Warning: some files still belong to root: %s\n",
                       msg.text);
     free(existing);

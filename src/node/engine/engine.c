@@ -212,7 +212,7 @@ void engine_start(struct engine *engine)
     wake_start(&engine->wake, engine->loop);
     CHECK(uv_timer_init(engine->loop, &engine->tick) == 0);
     engine->tick.data = engine;
-    /* The availability check in cmd/app/timers.c also relies on these wakeups. */
+    /* The availability check in server/run/timers.c also relies on these wakeups. */
     CHECK(uv_timer_start(&engine->tick, engine_tick, every_ms, every_ms) == 0);
     engine_fast_failover_open(engine);
     engine_open_intake(engine);

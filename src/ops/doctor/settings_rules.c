@@ -11,7 +11,7 @@ static const char *const shared_flags[] = {
 #define FLAG(...)
 #define COPIED_FLAG(...)
 #define SHARED_FLAG(name, ...) name,
-#include "../../cmd/config/flags.def"
+#include "../../server/config/flags.def"
 #undef GROUP
 #undef FLAG
 };

@@ -1,4 +1,4 @@
-/* Starts and stops the services of each life in the order that src/cmd/app uses. */
+/* Starts and stops the services of each life in the order that src/server/run uses. */
 #include "server.h"
 
 #include "api_call.h"

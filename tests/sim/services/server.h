@@ -1,4 +1,4 @@
-/* Runs a life's shards, gRPC server and services, as src/cmd/app does. It has no
+/* Runs a life's shards, gRPC server and services, as src/server/run does. It has no
  * sockets: clients reach it through api_call.h. */
 #ifndef SIM_SERVICES_SERVER_H
 #define SIM_SERVICES_SERVER_H

@@ -2,7 +2,6 @@
 #include "commands.h"
 
 #include "backup/backup.h"
-#include "chorad/app.h"
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
@@ -14,6 +13,7 @@
 #include "faults/volume.h"
 #include "node/internal.h"
 #include "run.h"
+#include "server/image.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -185,8 +185,8 @@ int64_t command_save_snapshot(struct life *life)
 /* ---- restores ----------------------------------------------------------- */
 
 /* The simulated disk has no owners. The server's function would link the real transport. */
-int app_return_data(const char *data_dir, const char *wal_dir,
-                    const char *existing, struct errmsg *msg)
+int image_return_data(const char *data_dir, const char *wal_dir,
+                      const char *existing, struct errmsg *msg)
 {
     (void)data_dir;
     (void)wal_dir;

@@ -1,5 +1,5 @@
 /* Stands in for --initial-cluster-state=existing, with which a member without data asks
- * the others in --initial-cluster for the ids (cmd/app/bootstrap.c). */
+ * the others in --initial-cluster for the ids (server/run/bootstrap.c). */
 #ifndef SIM_EXISTING_H
 #define SIM_EXISTING_H
 
