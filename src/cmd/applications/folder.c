@@ -8,12 +8,12 @@
  *   etcdctl.env             all of these, as etcdctl's variables */
 #include "internal.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/quote.h"
 #include "chorad/base/trim.h"
 #include "chorad/pki.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,19 +47,17 @@ static int read_text_file(struct app_session *s, const char *path,
 
 static int require_empty_dir(struct app_session *s, const char *path)
 {
-    DIR *dir = opendir(path);
-    const struct dirent *entry;
+    struct dir_list list;
     bool is_empty = true;
+    int err = dir_list_read_if_exists(&list, path, &s->msg);
 
-    if (dir == NULL)
-        return errno == ENOENT
-                   ? 0
-                   : err_errno(&s->msg, errno, "cannot read %s", path);
-    while ((entry = readdir(dir)) != NULL)
-        is_empty &= entry->d_name[0] == '.' ||
-                    strcmp(entry->d_name, "lost+found") == 0 ||
-                    strcmp(entry->d_name, "user.tmp") == 0;
-    (void)closedir(dir);
+    if (err < 0)
+        return err;
+    for (size_t i = 0; i < list.count; i++)
+        is_empty &= list.entries[i].name[0] == '.' ||
+                    strcmp(list.entries[i].name, "lost+found") == 0 ||
+                    strcmp(list.entries[i].name, "user.tmp") == 0;
+    dir_list_close(&list);
     return is_empty
                ? 0
                : err_set(

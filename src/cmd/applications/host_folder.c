@@ -4,9 +4,9 @@
  *   CHORAD_APP_ENDPOINTS  the addresses at which the host reaches the members */
 #include "internal.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -114,28 +114,35 @@ const char *app_host_endpoints(const struct app_session *s)
 }
 
 /* Links are not followed, and a file with a second name is left alone. */
+static bool give_entry(int dir_fd, const char *name, const struct stat *owner)
+{
+    struct stat st;
+
+    return fstatat(dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) != 0 ||
+           st.st_uid != 0 ||
+           (strcmp(name, ".") != 0 &&
+            (!S_ISREG(st.st_mode) || st.st_nlink != 1)) ||
+           fchownat(dir_fd, name, owner->st_uid, owner->st_gid,
+                    AT_SYMLINK_NOFOLLOW) == 0;
+}
+
 static int give_folder(const char *path, const struct stat *owner,
                        struct errmsg *msg)
 {
-    DIR *dir = opendir(path);
-    const struct dirent *entry;
-    int err = 0;
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct dir_list list;
+    int err;
 
-    if (dir == NULL)
+    if (fd < 0)
         return err_errno(msg, errno, "%s", path);
-    while (err == 0 && (entry = readdir(dir)) != NULL) {
-        const char *name = entry->d_name;
-        struct stat st;
-
-        if (fstatat(dirfd(dir), name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
-            st.st_uid == 0 &&
-            (strcmp(name, ".") == 0 ||
-             (S_ISREG(st.st_mode) && st.st_nlink == 1)) &&
-            fchownat(dirfd(dir), name, owner->st_uid, owner->st_gid,
-                     AT_SYMLINK_NOFOLLOW) != 0)
-            err = err_errno(msg, errno, "%s/%s", path, name);
-    }
-    (void)closedir(dir);
+    err = dir_list_read_fd(&list, fd, path, msg);
+    for (size_t i = 0; i < list.count && err == 0; i++)
+        if (!give_entry(fd, list.entries[i].name, owner))
+            err = err_errno(msg, errno, "%s/%s", path, list.entries[i].name);
+    if (err == 0 && !give_entry(fd, ".", owner))
+        err = err_errno(msg, errno, "%s", path);
+    dir_list_close(&list);
+    (void)close(fd);
     return err;
 }
 

@@ -2,10 +2,10 @@
  * sandbox of the systemd service write to them. */
 #include "internal.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/config.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <libgen.h>
@@ -80,17 +80,15 @@ int paths_check(const struct site *site, const char *name, const char *path,
  * empty except for lost+found. */
 static bool is_unused_by_root(int fd)
 {
-    DIR *dir = fdopendir(dup(fd));
+    struct dir_list list = {0};
     struct stat status;
-    bool is_unused = dir != NULL && fstat(fd, &status) == 0 &&
-                     status.st_uid == 0 && (status.st_mode & S_IWOTH) == 0;
+    bool is_unused = fstat(fd, &status) == 0 && status.st_uid == 0 &&
+                     (status.st_mode & S_IWOTH) == 0 &&
+                     dir_list_read_fd(&list, fd, "", NULL) == 0;
 
-    for (const struct dirent *entry;
-         is_unused && (entry = readdir(dir)) != NULL;)
-        is_unused =
-            fnmatch("@(.|..|lost+found)", entry->d_name, FNM_EXTMATCH) == 0;
-    if (dir != NULL)
-        (void)closedir(dir);
+    for (size_t i = 0; i < list.count; i++)
+        is_unused &= strcmp(list.entries[i].name, "lost+found") == 0;
+    dir_list_close(&list);
     return is_unused;
 }
 

@@ -3,13 +3,13 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/defaults.h"
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/file_lock.h"
 #include "chorad/base/quote.h"
 #include "chorad/config.h"
 #include "chorad/data_dir.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -164,15 +164,13 @@ int site_make_dirs(const char *path, struct errmsg *msg)
 
 bool site_dir_is_empty(const char *path)
 {
-    DIR *dir = opendir(path);
-    bool is_empty = dir != NULL;
+    struct dir_list list;
+    bool is_empty = dir_list_read(&list, path, NULL) == 0;
 
-    for (const struct dirent *entry;
-         is_empty && (entry = readdir(dir)) != NULL;)
-        is_empty = fnmatch("@(.|..|lost+found|*.tmp)", entry->d_name,
-                           FNM_EXTMATCH) == 0;
-    if (dir != NULL)
-        (void)closedir(dir);
+    for (size_t i = 0; i < list.count; i++)
+        is_empty &= fnmatch("@(lost+found|*.tmp)", list.entries[i].name,
+                            FNM_EXTMATCH) == 0;
+    dir_list_close(&list);
     return is_empty;
 }
 

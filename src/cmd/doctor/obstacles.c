@@ -2,13 +2,13 @@
  * takes no lock, so that it cannot disturb a startup. */
 #include "internal.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/file_system.h"
 #include "chorad/base/quote.h"
 #include "chorad/data_dir.h"
 #include "server/next_start.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -54,15 +54,16 @@ static int check_writable(const char *path, struct errmsg *msg)
 
 static int check_files_writable(const char *path, struct errmsg *msg)
 {
+    struct dir_list list = {0};
     int err = check_writable(path, msg);
-    DIR *dir = err == 0 ? opendir(path) : NULL;
-    const struct dirent *entry;
 
-    while (dir != NULL && err == 0 && (entry = readdir(dir)) != NULL)
-        if (entry->d_type == DT_REG)
-            err = check_writable(data_path(path, entry->d_name).text, msg);
-    if (dir != NULL)
-        (void)closedir(dir);
+    if (err == 0)
+        err = dir_list_read_if_exists(&list, path, msg);
+    for (size_t i = 0; i < list.count && err == 0; i++)
+        if (list.entries[i].type == DIR_ENTRY_FILE)
+            err =
+                check_writable(data_path(path, list.entries[i].name).text, msg);
+    dir_list_close(&list);
     return err;
 }
 

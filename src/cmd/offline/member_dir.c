@@ -1,10 +1,10 @@
 /* Opens and locks an existing data directory, and prepares a new one. */
 #include "cmd/offline.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/data_dir.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,27 +92,23 @@ void place_close(struct place *place)
  * because it explains the accident that the restore repairs. */
 static bool is_foreign_file(const char *name)
 {
-    return strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
-           strcmp(name, DATA_NEW) != 0 && strcmp(name, DATA_AUDIT) != 0 &&
+    return strcmp(name, DATA_NEW) != 0 && strcmp(name, DATA_AUDIT) != 0 &&
            strcmp(name, "lost+found") != 0;
 }
 
 /* New data is never mixed with existing files, not even with an empty one. */
 static int check_empty(const char *dir, struct errmsg *msg)
 {
-    DIR *d = opendir(dir);
-    const struct dirent *entry;
-    int err = 0;
+    struct dir_list list;
+    int err = dir_list_read_if_exists(&list, dir, msg);
 
-    if (d == NULL)
-        return errno == ENOENT ? 0 : err_errno(msg, errno, "%s", dir);
-    while (err == 0 && (entry = readdir(d)) != NULL)
-        if (is_foreign_file(entry->d_name))
+    for (size_t i = 0; i < list.count && err == 0; i++)
+        if (is_foreign_file(list.entries[i].name))
             err = err_set(msg, ERR_EXISTS,
                           "data-dir \"%s\" not empty: it contains %s; use an "
                           "empty or new directory",
-                          dir, entry->d_name);
-    (void)closedir(d);
+                          dir, list.entries[i].name);
+    dir_list_close(&list);
     return err;
 }
 
