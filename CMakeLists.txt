@@ -194,31 +194,41 @@ chorad_module(server_tls server_ports server_checks DIR tls
 chorad_module(server server_tls server_image discovery DIR run)
 
 chorad_group(cmd)
-# One folder for each family of commands. tool has the table that dispatches to them.
+# A command's folder has its flags, its help and its code. cli has what all commands use, and
+# dispatch the list of commands.
 chorad_module(cli config client snapshot json managed
   HEADERS cmd/cli.h cmd/connection.h cmd/member_settings.h)
 chorad_module(offline cli config auth mvcc alarm cluster wal continuity import
-  HEADERS cmd/offline.h cmd/restore.h)
+  HEADERS cmd/offline.h)
+chorad_module(restore_new_member offline DIR restore/new_member HEADERS cmd/restore.h)
 chorad_module(cmd_hashkv offline DIR hashkv HEADERS cmd/hashkv.h)
 chorad_module(cmd_defrag offline DIR defrag HEADERS cmd/defrag.h)
 chorad_module(cmd_export offline DIR export HEADERS cmd/export.h)
 chorad_module(cmd_certs cli managed DIR certs HEADERS cmd/certs.h)
 chorad_module(cmd_check offline lease auth DIR check HEADERS cmd/check.h)
-chorad_module(cmd_snapshot cmd_check replay DIR snapshot HEADERS cmd/snapshot.h)
+chorad_module(cmd_snapshot cmd_check restore_new_member replay
+  DIR snapshot HEADERS cmd/snapshot.h)
 chorad_module(cmd_recover cmd_check recovery DIR recover HEADERS cmd/recover.h)
 chorad_module(cmd_space cli member_status DIR space HEADERS cmd/space.h)
-chorad_module(cmd_applications cmd_certs cmd_space DIR applications HEADERS cmd/applications.h)
+chorad_module(cmd_app cmd_certs cmd_space DIR app HEADERS cmd/app.h)
 chorad_module(cmd_doctor cmd_check doctor member_status curl_client managed next_start
   DIR doctor HEADERS cmd/doctor.h)
-chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
+chorad_module(cmd_backup restore_new_member replay
+  DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
 chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
 chorad_module(cmd_history cli audit backup DIR history HEADERS cmd/history.h)
 chorad_module(cmd_restore cmd_snapshot cmd_backup managed server_image quota_fit
   DIR restore HEADERS cmd/replacement.h cmd/restore_commands.h)
-chorad_module(cmd_cluster cmd_restore undo managed host next_start objstore filter
-  curl_client DIR cluster HEADERS cmd/cluster.h)
-chorad_module(tool cmd_snapshot cmd_hashkv cmd_defrag cmd_export cmd_certs cmd_recover
-  cmd_cluster cmd_doctor cmd_applications cmd_history)
+chorad_module(cmd_chart cli DIR chart HEADERS cmd/chart.h)
+chorad_module(cluster_host cli host next_start curl_client
+  DIR cluster/host HEADERS cmd/cluster/host.h cmd/cluster/survey.h)
+chorad_module(cluster_restore cluster_host cmd_restore
+  DIR cluster/restore HEADERS cmd/cluster/restore.h)
+chorad_module(cluster_rotate cluster_host DIR cluster/rotate HEADERS cmd/cluster/rotate.h)
+chorad_module(cluster_set cluster_host DIR cluster/set HEADERS cmd/cluster/set.h)
+chorad_module(cmd_cluster cluster_restore DIR cluster HEADERS cmd/cluster.h)
+chorad_module(tool cmd_hashkv cmd_defrag cmd_export cmd_recover cmd_doctor cmd_app undo
+  cmd_history cmd_chart cmd_cluster cluster_rotate cluster_set DIR dispatch)
 
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/main/main.c)
   add_executable(chorad src/main/main.c)

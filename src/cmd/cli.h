@@ -281,6 +281,10 @@ int tool_fail(const struct errmsg *msg);
 /* The same for a usage error; returns EXIT_BAD_USAGE. */
 int tool_misuse(const char *text);
 
+/* Prints the reason if it differs from `reported`, and sleeps before the next attempt. */
+void retry_pause(const char *prefix, const struct errmsg *reason,
+                 struct errmsg *reported);
+
 /* Starts a progress meter: a bar on a terminal, or else lines if `progress`
  * is set. */
 void tool_progress_meter(struct progress_meter *meter, bool progress,

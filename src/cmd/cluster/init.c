@@ -1,7 +1,8 @@
 /* Implements "chorad cluster init", which sets up the first host of a cluster.
  * The file INIT_UNFINISHED is written before the CAs and removed last. While it
  * exists, a repeated command resumes the setup. */
-#include "restore.h"
+#include "cmd/cluster.h"
+#include "cmd/cluster/restore.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"

@@ -1,5 +1,6 @@
 /* Implements "chorad cluster invite", "invitations" and "revoke". */
-#include "internal.h"
+#include "cmd/cluster.h"
+#include "cmd/cluster/host.h"
 
 #include "chorad/base/clock.h"
 

@@ -7,7 +7,8 @@
  *   its "identity" field   the cluster has added the learner
  *   the settings file      the token's secret is not needed again, and the member can
  *                          start; it removes `pending` once it is a voter */
-#include "internal.h"
+#include "cmd/cluster.h"
+#include "cmd/cluster/host.h"
 
 #include "chorad/base/file.h"
 #include "chorad/client.h"

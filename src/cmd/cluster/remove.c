@@ -1,5 +1,6 @@
 /* Implements "chorad cluster remove", which removes a member and revokes its certificates. */
-#include "internal.h"
+#include "cmd/cluster.h"
+#include "cmd/cluster/host.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"

@@ -1,7 +1,8 @@
 /* Implements "chorad cluster set-address". It changes this host's files before
  * the membership: the other members accept this member's connections only from
  * an address that its certificate covers, and they may need it for a quorum. */
-#include "internal.h"
+#include "cmd/cluster.h"
+#include "cmd/cluster/host.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"

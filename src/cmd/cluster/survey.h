@@ -2,7 +2,7 @@
 #ifndef CHORAD_CLUSTER_SURVEY_H
 #define CHORAD_CLUSTER_SURVEY_H
 
-#include "internal.h"
+#include "cmd/cluster/host.h"
 
 struct surveyed_member {
     char *name; /* or else its ID */

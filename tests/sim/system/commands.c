@@ -184,7 +184,7 @@ int64_t command_save_snapshot(struct life *life)
 
 /* ---- restores ----------------------------------------------------------- */
 
-/* The simulated disk has no owners. The server's function would link the real transport. */
+/* The simulated disk has no owners. */
 int image_return_data(const char *data_dir, const char *wal_dir,
                       const char *existing, struct errmsg *msg)
 {

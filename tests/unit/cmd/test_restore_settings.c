@@ -1,5 +1,5 @@
 /* Checks that the backup commands take the S3 switches from a host's settings. */
-#include "cmd/cluster/restore.h"
+#include "cmd/cluster/restore/internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* Which command is meant, its flags, and how results are printed. */
+#include "cmd/dispatch/internal.h"
 #include "cmd/offline.h"
-#include "cmd/tool/internal.h"
 #include "tool_fixture.h"
 
 #include "chorad/base/file.h"

@@ -1,6 +1,6 @@
 /* The tools on a member's directory: check, hashkv, defrag, export. */
+#include "cmd/dispatch/internal.h"
 #include "cmd/offline.h"
-#include "cmd/tool/internal.h"
 #include "tool_fixture.h"
 
 #include "chorad/base/be.h"

@@ -1,0 +1,91 @@
+/* Declares what the "chorad app" commands share.
+ *
+ * Every step can be repeated, so an interrupted command is finished by running it again. */
+#ifndef CHORAD_CMD_APP_INTERNAL_H
+#define CHORAD_CMD_APP_INTERNAL_H
+
+#include "chorad/tls.h"
+#include "cmd/app.h"
+#include "cmd/connection.h"
+
+/* ---- session.c ---- */
+
+/* One run of a command. The cluster's state is as of its start. */
+struct app_session {
+    const struct options *options;
+    struct tool_connection connection;
+    struct admin *admin;
+    struct arena arena;
+    struct errmsg msg;
+    bool has_auth;
+    struct admin_names roles; /* all of the cluster */
+    /* Set by a step that has printed a warning, for the exit status. */
+    bool is_incomplete;
+
+    /* The application that the command names, if any. */
+    const char *name;
+    const char *shown; /* the name, as a word for a shell */
+    bool has_user;
+    struct admin_names user_roles;
+    struct admin_credentials credentials;
+};
+
+/* Connects, reads that state, calls `run`, and returns an `enum exit_code`. */
+int app_session_run(const struct options *options,
+                    int (*run)(struct app_session *s));
+
+/* Prints "Warning: ", the text and a line break. The command then exits with EXIT_DAMAGED. */
+void app_warn(struct app_session *s, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Sets *out to another user that has the role with the application's name, or to NULL. */
+int app_find_sharer(struct app_session *s, const char **out);
+
+/* ---- folder.c: the files that an application gets ---- */
+
+struct app_folder {
+    const char *dir;
+    const char *password; /* NULL: none */
+    bool has_certificate;
+    struct certificate_record certificate;
+    /* Set by app_folder_finish if the folder has the host's endpoints instead of these. */
+    const char *container_endpoints;
+};
+
+/* Reads the folder of --out, which must be missing, empty or this application's. */
+int app_folder_read(struct app_session *s, struct app_folder *folder);
+/* Creates the folder, and writes its user. */
+int app_folder_create(struct app_session *s, const struct app_folder *folder);
+/* Writes the password, or removes the file if it is NULL. */
+int app_folder_set_password(struct app_session *s, struct app_folder *folder,
+                            const char *password);
+/* Writes the other files, and checks that the cluster accepts the credentials. */
+int app_folder_finish(struct app_session *s, struct app_folder *folder);
+
+/* ---- host_folder.c: a folder that a container writes for its host ---- */
+
+/* Sets *out to the folder for a command without --out. */
+int app_host_default_folder(struct app_session *s, const char **out);
+/* ERR_INVALID if `path` is, or leads through, a symbolic link in the host's directory. */
+int app_host_refuse_links(struct app_session *s, const char *path);
+/* Returns the path of an existing folder of the host, relative to the working directory. NULL
+ * for any other folder. */
+const char *app_host_relative_path(struct app_session *s,
+                                   const struct app_folder *folder);
+/* Returns the addresses at which the host reaches the members, with commas, or NULL. */
+const char *app_host_endpoints(const struct app_session *s);
+/* Makes the host's user the owner of a folder of the host. Warns of a failure. */
+void app_host_give_folder(struct app_session *s,
+                          const struct app_folder *folder);
+
+/* ---- grants.c: an application's permissions ---- */
+
+struct app_grants {
+    const Authpb__Permission **items;
+    size_t count;
+};
+/* Collects the permissions of all the roles, in the session's arena. */
+int app_read_grants(struct app_session *s, const struct admin_names *roles,
+                    struct app_grants *out);
+bool app_is_application(const char *user, const struct admin_names *roles);
+
+#endif
