@@ -28,6 +28,7 @@
 
 #include "chorad/base/err.h"
 #include "chorad/base/mem.h"
+#include "chorad/codec.h"
 #include "chorad/mvcc.h"
 #include "chorad_audit.pb-c.h"
 

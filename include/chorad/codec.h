@@ -1,11 +1,19 @@
 /* Adds what protobuf-c lacks for untrusted messages: arena allocation and a
- * limit on nesting. */
+ * limit on nesting. Also converts a field to `struct bytes`. */
 #ifndef CHORAD_CODEC_H
 #define CHORAD_CODEC_H
 
 #include "chorad/base/err.h"
 #include "chorad/base/mem.h"
 #include <protobuf-c/protobuf-c.h>
+
+/* Borrows a bytes field of a protobuf-c message. An empty or absent field gets a non-NULL
+ * pointer, which memcmp and memcpy need. */
+static inline struct bytes codec_bytes(ProtobufCBinaryData field)
+{
+    return bytes_of(field.len > 0 ? field.data : (const uint8_t *)"",
+                    field.len);
+}
 
 /* Returns a protobuf-c allocator that uses the arena. Messages unpacked with it
  * need no freeing, and live as long as the arena. */

@@ -9,6 +9,7 @@
 #include "chorad/base/err.h"
 #include "chorad/base/mem.h"
 #include "chorad/base/pb.h"
+#include "chorad/codec.h"
 #include "chorad/lease.h"
 #include "chorad/raft.h"
 #include "rpc.pb-c.h"
@@ -95,14 +96,6 @@ struct request_publisher {
         record; /* its JSON, borrowed; etcd and releases up to 0.4.0 omit it */
 };
 struct request_publisher request_publisher_of(const struct raft_entry *entry);
-
-/* Converts a protobuf-c field. An absent one gets a non-NULL pointer, which comparisons
- * need. */
-static inline struct bytes request_bytes(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data != NULL ? data.data : (const uint8_t *)"",
-                    data.len);
-}
 
 /* ---- decoding without copying (pure) ------------------------------------- */
 

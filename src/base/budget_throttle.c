@@ -13,7 +13,7 @@
  * cannot keep it. */
 #define OVERDRAFT_TICKS 2
 
-static size_t request_bytes(const struct budget_part *part)
+static size_t codec_bytes(const struct budget_part *part)
 {
     return part_bytes(part, BUDGET_RECEIVING) +
            part_bytes(part, BUDGET_EXECUTING);
@@ -21,7 +21,7 @@ static size_t request_bytes(const struct budget_part *part)
 
 bool budget_is_tight(const struct budget_part *part)
 {
-    return request_bytes(part) > part->limit / 4;
+    return codec_bytes(part) > part->limit / 4;
 }
 
 static size_t request_share(const struct budget_part *part)
@@ -52,7 +52,7 @@ static enum budget_wait reason_to_wait(const struct budget_account *account)
     if (held <= BUDGET_SMALL_BYTES || !budget_is_tight(part) ||
         part->overdraft == account)
         return BUDGET_READS;
-    if (request_bytes(part) <= part->limit / 2 &&
+    if (codec_bytes(part) <= part->limit / 2 &&
         (account->urgent_n > 0 || held <= request_share(part)))
         return BUDGET_READS;
     if (executing > 0)

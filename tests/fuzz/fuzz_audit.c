@@ -41,8 +41,8 @@ static void check_request(struct bytes request, struct arena *arena)
     CHECK(parsed != NULL);
     CHECK(parsed->n_keys == record.n_keys);
     for (size_t i = 0; i < record.n_keys; i++)
-        CHECK(bytes_cmp(audit_bytes(parsed->keys[i]->key),
-                        audit_bytes(record.keys[i]->key)) == 0);
+        CHECK(bytes_cmp(codec_bytes(parsed->keys[i]->key),
+                        codec_bytes(record.keys[i]->key)) == 0);
     buf_close(&line);
 }
 

@@ -40,9 +40,9 @@ static void json_out_audit_keys(struct audit_lookup *lookup,
         lookup->key_bytes += key->key.len + key->range_end.len;
         item = json_out_item(keys);
         json_out_text(item, "op", audit_op_name(key->op));
-        json_out_bytes(item, "k", "k64", audit_bytes(key->key));
+        json_out_bytes(item, "k", "k64", codec_bytes(key->key));
         if (key->range_end.len > 0)
-            json_out_bytes(item, "end", "end64", audit_bytes(key->range_end));
+            json_out_bytes(item, "end", "end64", codec_bytes(key->range_end));
     }
 }
 

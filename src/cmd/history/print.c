@@ -90,10 +90,10 @@ static void put_subject(struct buf *out, const Chorad__AuditRecord *record,
         history_put_text(out,
                          record->request[0] != '\0' ? record->request : "-");
     else
-        quote_shell_word(out, audit_bytes(key->key));
+        quote_shell_word(out, codec_bytes(key->key));
     if (key != NULL && key->range_end.len > 0) {
         buf_printf(out, " up to ");
-        quote_shell_word(out, audit_bytes(key->range_end));
+        quote_shell_word(out, codec_bytes(key->range_end));
     }
     if (key != NULL && key->count > 0)
         buf_printf(out, " (%" PRIu64 " of the keys in this range)", key->count);

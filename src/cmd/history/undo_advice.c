@@ -115,12 +115,12 @@ static void shorten_to_shared(struct bytes *prefix, struct bytes key)
 static struct bytes undo_prefix_of(const struct history_report *report,
                                    const Chorad__AuditRecord *record)
 {
-    struct bytes prefix = audit_bytes(record->keys[0]->key);
+    struct bytes prefix = codec_bytes(record->keys[0]->key);
 
     for (size_t i = 0; i < record->n_keys; i++) {
-        shorten_to_shared(&prefix, audit_bytes(record->keys[i]->key));
+        shorten_to_shared(&prefix, codec_bytes(record->keys[i]->key));
         if (record->keys[i]->range_end.len > 0)
-            shorten_to_shared(&prefix, audit_bytes(record->keys[i]->range_end));
+            shorten_to_shared(&prefix, codec_bytes(record->keys[i]->range_end));
     }
     return prefix.len > report->prefix.len ? prefix : report->prefix;
 }
@@ -184,7 +184,7 @@ static void put_outdated_key(struct buf *out,
         return;
     buf_printf(out, "Later revisions have written and deleted some keys again, "
                     "such as ");
-    quote_shell_word(out, audit_bytes(key->key));
+    quote_shell_word(out, codec_bytes(key->key));
     buf_printf(out, ". The command restores their older values too.\n");
 }
 

@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/key_prefix.h"
+#include "chorad/codec.h"
 
 #include <string.h>
 
@@ -124,19 +125,14 @@ int admin_grant_role(struct admin *admin, const char *user, const char *role,
     return admin_change(admin, "Auth/UserGrantRole", &request.base, 0, msg);
 }
 
-static struct bytes field_bytes(ProtobufCBinaryData field)
-{
-    return bytes_of(field.data, field.len);
-}
-
 bool admin_is_prefix(const Authpb__Permission *permission)
 {
     struct buf end = {0};
     bool is_prefix;
 
-    key_prefix_end(&end, field_bytes(permission->key));
+    key_prefix_end(&end, codec_bytes(permission->key));
     is_prefix = bytes_cmp(bytes_of(end.data, end.len),
-                          field_bytes(permission->range_end)) == 0;
+                          codec_bytes(permission->range_end)) == 0;
     buf_close(&end);
     return is_prefix;
 }
@@ -158,7 +154,7 @@ int admin_grant_prefix(struct admin *admin, const char *role,
                                     : AUTHPB__PERMISSION__TYPE__READ;
     for (size_t i = 0; i < old->n_perm; i++)
         if (old->perm[i]->permtype == permission.permtype &&
-            bytes_cmp(field_bytes(old->perm[i]->key), prefix) == 0 &&
+            bytes_cmp(codec_bytes(old->perm[i]->key), prefix) == 0 &&
             admin_is_prefix(old->perm[i]))
             return 0;
     permission.key =

@@ -32,10 +32,10 @@ static bool range_reaches(struct bytes key, struct bytes end, struct bytes to)
 
 bool audit_keys_overlap(const Chorad__AuditKey *a, const Chorad__AuditKey *b)
 {
-    return range_reaches(audit_bytes(a->key), audit_bytes(a->range_end),
-                         audit_bytes(b->key)) &&
-           range_reaches(audit_bytes(b->key), audit_bytes(b->range_end),
-                         audit_bytes(a->key));
+    return range_reaches(codec_bytes(a->key), codec_bytes(a->range_end),
+                         codec_bytes(b->key)) &&
+           range_reaches(codec_bytes(b->key), codec_bytes(b->range_end),
+                         codec_bytes(a->key));
 }
 
 bool audit_key_matches(const Chorad__AuditKey *key,
@@ -112,10 +112,10 @@ static void widen_rest(struct audit_keys *keys, Chorad__AuditKey__Op op,
         rest->key.data = arena_alloc(keys->arena, sizeof(space));
         rest->range_end.data = arena_alloc(keys->arena, sizeof(space));
     }
-    if (is_new || bytes_cmp(key, audit_bytes(rest->key)) < 0)
+    if (is_new || bytes_cmp(key, codec_bytes(rest->key)) < 0)
         set_bound(&rest->key, key);
     if (is_new || is_open_end(end) ||
-        !range_reaches(key, audit_bytes(rest->range_end), end))
+        !range_reaches(key, codec_bytes(rest->range_end), end))
         set_bound(&rest->range_end, end);
 }
 

@@ -122,10 +122,10 @@ static char *put_line_key(char *at, const Chorad__AuditKey *key)
 {
     at = put_literal(put_literal(at, "{\"op\":\""), audit_op_name(key->op));
     at = put_literal(at, "\",\"key\":\"");
-    at = put_line_string(at, audit_bytes(key->key), true);
+    at = put_line_string(at, codec_bytes(key->key), true);
     if (key->range_end.len > 0) {
         at = put_literal(at, "\",\"range_end\":\"");
-        at = put_line_string(at, audit_bytes(key->range_end), true);
+        at = put_line_string(at, codec_bytes(key->range_end), true);
     }
     at = put_line_number(put_literal(at, "\""), ",\"count\":", key->count);
     return put_literal(at, "}");

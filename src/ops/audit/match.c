@@ -21,8 +21,8 @@ size_t audit_limit(const Chorad__AuditQuery *query)
  * character, so their text is the start of each key's text. */
 static struct bytes shared_key_start(const Chorad__AuditQuery *query)
 {
-    struct bytes key = audit_bytes(query->key);
-    struct bytes end = audit_bytes(query->range_end);
+    struct bytes key = codec_bytes(query->key);
+    struct bytes end = codec_bytes(query->range_end);
     size_t len = 0;
 
     if (end.len == 0)
@@ -64,7 +64,7 @@ void audit_matcher_init(struct audit_matcher *m,
     }
     if (query->user.len > 0) {
         buf_printf(&m->user_needle, "\"user\":\"");
-        audit_format_key(&m->user_needle, audit_bytes(query->user));
+        audit_format_key(&m->user_needle, codec_bytes(query->user));
         buf_append(&m->user_needle, "\"", 1);
     }
     if (query->since > 0)

@@ -129,8 +129,8 @@ Chorad__AuditMember *audit_search_store(struct mvcc_reader *reader,
     Chorad__AuditMember *result = arena_alloc(arena, sizeof(*result));
     const struct bytes all_keys = bytes_of("", 1);
     struct mvcc_search search = {
-        .key = query->key.len > 0 ? audit_bytes(query->key) : all_keys,
-        .end = query->key.len > 0 ? audit_bytes(query->range_end) : all_keys,
+        .key = query->key.len > 0 ? codec_bytes(query->key) : all_keys,
+        .end = query->key.len > 0 ? codec_bytes(query->range_end) : all_keys,
         .from = query->from_revision,
         .to = query->until_revision > 0 && query->until_revision < revision
                   ? query->until_revision

@@ -3,6 +3,7 @@
 
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
+#include "chorad/codec.h"
 #include "rpc_kv.pb-c.h"
 #include "rpc_watch.pb-c.h"
 
@@ -16,11 +17,6 @@
 static ProtobufCBinaryData binary(const char *text)
 {
     return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
-}
-
-static struct bytes bytes_in(const ProtobufCBinaryData *data)
-{
-    return bytes_of(data->data, data->len);
 }
 
 /* ---- opening and closing ---- */
@@ -112,7 +108,8 @@ static int read_size(struct discovery_service *service, size_t *size,
     else if (response->n_kvs == 0)
         err = err_set(msg, ERR_NOTFOUND, "discovery: size key not found");
     else
-        err = registry_read_size(bytes_in(&response->kvs[0]->value), size, msg);
+        err =
+            registry_read_size(codec_bytes(response->kvs[0]->value), size, msg);
     arena_close(&arena);
     return err;
 }
@@ -120,8 +117,8 @@ static int read_size(struct discovery_service *service, size_t *size,
 static void add_member(struct discovery_service *service,
                        const Mvccpb__KeyValue *kv)
 {
-    const char *why = registry_add(&service->registry, bytes_in(&kv->key),
-                                   bytes_in(&kv->value));
+    const char *why = registry_add(&service->registry, codec_bytes(kv->key),
+                                   codec_bytes(kv->value));
 
     if (why != NULL)
         log_warn(why, LOG_BYTES("memberKey", kv->key.data, kv->key.len),

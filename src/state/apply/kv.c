@@ -20,7 +20,7 @@ int put_check(const struct lessor *lessor, const struct view *view,
         return ERR_LEASE_NOT_FOUND;
     if (!req->ignore_value && !req->ignore_lease)
         return 0;
-    err = view_get(view, request_bytes(req->key), 0, arena, prev);
+    err = view_get(view, codec_bytes(req->key), 0, arena, prev);
     return err == ERR_NOTFOUND ? ERR_KEY_NOT_FOUND : err;
 }
 
@@ -82,7 +82,7 @@ static void end_write_response(struct txn_run *run, struct apply_header header,
 static int put_key(struct txn_run *run, const Etcdserverpb__PutRequest *req)
 {
     const struct apply_config *config = &run->apply->config;
-    struct bytes key = request_bytes(req->key);
+    struct bytes key = codec_bytes(req->key);
     struct mvcc_fields fields = {0};
     struct bytes prev = {0};
     int64_t lease;
@@ -94,7 +94,7 @@ static int put_key(struct txn_run *run, const Etcdserverpb__PutRequest *req)
         return err;
     lease = req->ignore_lease ? fields.lease : req->lease;
     mvcc_txn_put(config->mvcc, key,
-                 req->ignore_value ? fields.value : request_bytes(req->value),
+                 req->ignore_value ? fields.value : codec_bytes(req->value),
                  lease);
     lessor_attach(config->lessor, lease, key);
     return 0;
@@ -104,7 +104,7 @@ int put_execute(struct txn_run *run, const Etcdserverpb__PutRequest *req,
                 struct apply_header header, struct buf *out)
 {
     struct write_response response = {.out = out, .start = out->len};
-    struct mvcc_range range = {.key = request_bytes(req->key)};
+    struct mvcc_range range = {.key = codec_bytes(req->key)};
     int err =
         req->prev_kv ? read_previous(run, range, PUT_PREV_KV, &response) : 0;
 
@@ -128,8 +128,8 @@ int delete_execute(struct txn_run *run,
 {
     const struct apply_config *config = &run->apply->config;
     struct write_response response = {.out = out, .start = out->len};
-    struct mvcc_range range = {.key = request_bytes(req->key),
-                               .end = request_bytes(req->range_end)};
+    struct mvcc_range range = {.key = codec_bytes(req->key),
+                               .end = codec_bytes(req->range_end)};
     int err = req->prev_kv
                   ? read_previous(run, range, DELETE_PREV_KVS, &response)
                   : 0;

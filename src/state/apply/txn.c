@@ -76,7 +76,7 @@ static int compare_kv(const Etcdserverpb__Compare *want,
         struct bytes value = {NULL, 0};
         if (want->target_union_case ==
             ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE)
-            value = request_bytes(want->value);
+            value = codec_bytes(want->value);
         return bytes_cmp(fields->value, value);
     }
     default:
@@ -109,8 +109,8 @@ static int check_compare(const struct view *view,
     /* The index has the version and the revisions. The value and the lease are
      * read from the record. */
     struct mvcc_range range = {
-        .key = request_bytes(want->key),
-        .end = request_bytes(want->range_end),
+        .key = codec_bytes(want->key),
+        .end = codec_bytes(want->range_end),
         .want = by_value || by_lease ? MVCC_RECORDS : MVCC_KEYS,
     };
     struct mvcc_range_result result;
@@ -193,7 +193,7 @@ static int precheck_range(const struct txn_run *run, int64_t asked)
 static void precheck_delete(struct txn_run *run,
                             const Etcdserverpb__DeleteRangeRequest *req)
 {
-    struct bytes from = request_bytes(req->key);
+    struct bytes from = codec_bytes(req->key);
 
     if (req->range_end.len != 1 || req->range_end.data[0] != 0)
         return;
@@ -211,7 +211,7 @@ static int precheck_put(const struct txn_run *run,
 
     if (err == 0 && (req->ignore_value || req->ignore_lease) &&
         run->gone_from.data != NULL &&
-        bytes_cmp(request_bytes(req->key), run->gone_from) >= 0)
+        bytes_cmp(codec_bytes(req->key), run->gone_from) >= 0)
         err = ERR_KEY_NOT_FOUND;
     return err;
 }

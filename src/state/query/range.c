@@ -245,8 +245,8 @@ static enum mvcc_want what_to_read(const Etcdserverpb__RangeRequest *req)
 struct mvcc_range range_of(const Etcdserverpb__RangeRequest *req)
 {
     return (struct mvcc_range){
-        .key = request_bytes(req->key),
-        .end = request_bytes(req->range_end),
+        .key = codec_bytes(req->key),
+        .end = codec_bytes(req->range_end),
         .rev = req->revision,
         .limit = req->limit,
         .want = what_to_read(req),

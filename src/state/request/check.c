@@ -127,8 +127,8 @@ static void add_delete(struct writes *w, struct interval interval)
 
 static struct interval interval_of(const Etcdserverpb__DeleteRangeRequest *req)
 {
-    return (struct interval){request_bytes(req->key),
-                             request_bytes(req->range_end)};
+    return (struct interval){codec_bytes(req->key),
+                             codec_bytes(req->range_end)};
 }
 
 /* As in etcd, an end of "\0" is compared literally, so a delete up to the end
@@ -273,7 +273,7 @@ static int collect_writes(Etcdserverpb__RequestOp **ops, size_t n,
     for (size_t i = 0; i < n; i++)
         if (ops[i]->request_case ==
             ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
-            add_put(&own, request_bytes(ops[i]->request_put->key));
+            add_put(&own, codec_bytes(ops[i]->request_put->key));
     if (own.n_puts == 0)
         return 0;
     qsort(own.puts, own.n_puts, sizeof(*own.puts), compare_put);

@@ -17,7 +17,7 @@ static bool keeps_gone_key(const Etcdserverpb__PutRequest *put,
                            struct bytes gone)
 {
     return (put->ignore_value || put->ignore_lease) && gone.len > 0 &&
-           bytes_cmp(request_bytes(put->key), gone) >= 0;
+           bytes_cmp(codec_bytes(put->key), gone) >= 0;
 }
 
 static bool find_in_txn(const Etcdserverpb__TxnRequest *req,
@@ -33,7 +33,7 @@ static bool find_in_operation(const Etcdserverpb__RequestOp *op,
         return keeps_gone_key(op->request_put, *gone);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         if (del->range_end.len == 1 && del->range_end.data[0] == 0)
-            lower_gone(gone, request_bytes(del->key));
+            lower_gone(gone, codec_bytes(del->key));
         return false;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         return find_in_txn(op->request_txn, gone);

@@ -5,7 +5,7 @@ int request_permit_put(struct auth *auth, const struct lessor *lessor,
                        const struct auth_who *who,
                        const Etcdserverpb__PutRequest *req)
 {
-    struct bytes key = request_bytes(req->key);
+    struct bytes key = codec_bytes(req->key);
     struct bytes end = {NULL, 0};
     int err = auth_may_write(auth, who, key, end);
 
@@ -21,8 +21,8 @@ int request_permit_put(struct auth *auth, const struct lessor *lessor,
 int request_permit_delete(struct auth *auth, const struct auth_who *who,
                           const Etcdserverpb__DeleteRangeRequest *req)
 {
-    struct bytes key = request_bytes(req->key);
-    struct bytes end = request_bytes(req->range_end);
+    struct bytes key = codec_bytes(req->key);
+    struct bytes end = codec_bytes(req->range_end);
     int err = auth_may_write(auth, who, key, end);
 
     /* With prev_kv, the response contains the deleted values. */
@@ -37,8 +37,8 @@ static int permit_op(struct auth *auth, const struct lessor *lessor,
 {
     switch (op->request_case) {
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
-        return auth_may_read(auth, who, request_bytes(op->request_range->key),
-                             request_bytes(op->request_range->range_end));
+        return auth_may_read(auth, who, codec_bytes(op->request_range->key),
+                             codec_bytes(op->request_range->range_end));
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
         return request_permit_put(auth, lessor, who, op->request_put);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
@@ -61,8 +61,8 @@ int request_permit_txn(struct auth *auth, const struct lessor *lessor,
      * Both branches are checked, because the compares have not been evaluated
      * yet. */
     for (size_t i = 0; i < req->n_compare && err == 0; i++)
-        err = auth_may_read(auth, who, request_bytes(req->compare[i]->key),
-                            request_bytes(req->compare[i]->range_end));
+        err = auth_may_read(auth, who, codec_bytes(req->compare[i]->key),
+                            codec_bytes(req->compare[i]->range_end));
     for (size_t i = 0; i < req->n_success && err == 0; i++)
         err = permit_op(auth, lessor, who, req->success[i]);
     for (size_t i = 0; i < req->n_failure && err == 0; i++)

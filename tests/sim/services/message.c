@@ -68,7 +68,7 @@ ProtobufCBinaryData message_text(const char *fmt, ...)
 
 int message_compare(ProtobufCBinaryData a, ProtobufCBinaryData b)
 {
-    return bytes_cmp(request_bytes(a), request_bytes(b));
+    return bytes_cmp(codec_bytes(a), codec_bytes(b));
 }
 
 bool message_in_range(ProtobufCBinaryData key, ProtobufCBinaryData first,

@@ -103,8 +103,8 @@ static struct bytes random_key(struct arena *arena, struct prng *prng)
 
 static bool is_in_query(struct bytes key, const Chorad__AuditQuery *query)
 {
-    struct bytes end = audit_bytes(query->range_end);
-    int order = bytes_cmp(key, audit_bytes(query->key));
+    struct bytes end = codec_bytes(query->range_end);
+    int order = bytes_cmp(key, codec_bytes(query->key));
 
     if (end.len == 0)
         return order == 0;

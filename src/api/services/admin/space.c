@@ -156,7 +156,7 @@ static void open_usage(struct rpc_call *call)
                       "chorad: max_rows must be at most 1,000");
         return;
     }
-    prefix = request_bytes(req->prefix);
+    prefix = codec_bytes(req->prefix);
     key_prefix_end(&end, prefix);
     usage = arena_alloc(&call->arena, sizeof(*usage));
     *usage = (struct usage_call){
@@ -166,7 +166,7 @@ static void open_usage(struct rpc_call *call)
                   .end = bytes_of(arena_dup(&call->arena, end.data, end.len),
                                   end.len)},
         .folders = {.prefix = prefix,
-                    .separator = request_bytes(req->separator),
+                    .separator = codec_bytes(req->separator),
                     .rows_max = req->max_rows}};
     buf_close(&end);
     job = loop_job_new(call);

@@ -5,7 +5,7 @@
 
 static struct space_put space_put_of(const Etcdserverpb__PutRequest *req)
 {
-    return (struct space_put){request_bytes(req->key), req->value.len,
+    return (struct space_put){codec_bytes(req->key), req->value.len,
                               req->ignore_value};
 }
 

@@ -23,7 +23,7 @@ static void open_put(struct rpc_call *call)
         call_fail_malformed(call);
         return;
     }
-    rpc_load_set_key(call, bytes_of(req.key.data, req.key.len));
+    rpc_load_set_key(call, codec_bytes(req.key));
     /* As in etcd, the quota is checked before the request is validated. */
     if (!call_within_quota(call, request_put_cost(&req), open_put))
         return;
@@ -44,7 +44,7 @@ static void open_delete_range(struct rpc_call *call)
 
     if (req == NULL)
         return;
-    rpc_load_set_key(call, bytes_of(req->key.data, req->key.len));
+    rpc_load_set_key(call, codec_bytes(req->key));
     err = request_check_delete(req);
     if (err < 0)
         rpc_fail(call, err);
@@ -64,8 +64,8 @@ static int64_t weigh_compare(const struct rpc_call *call,
                              const Etcdserverpb__Compare *compare)
 {
     const struct mvcc_range range = {
-        .key = bytes_of(compare->key.data, compare->key.len),
-        .end = bytes_of(compare->range_end.data, compare->range_end.len),
+        .key = codec_bytes(compare->key),
+        .end = codec_bytes(compare->range_end),
     };
     bool reads =
         compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE ||
@@ -159,7 +159,7 @@ static void start_txn(struct rpc_call *call, Etcdserverpb__TxnRequest *req)
     ProtobufCBinaryData key = first_txn_key(req);
     struct access access;
 
-    rpc_load_set_key(call, bytes_of(key.data, key.len));
+    rpc_load_set_key(call, codec_bytes(key));
     if (request_txn_is_readonly(req))
         read_start_txn(call, req);
     /* A caller without permission must not learn from ERR_TOO_MANY_OPS how many

@@ -49,7 +49,7 @@ static struct bytes start_key(const struct range_stream *s)
 {
     if (s->from.len > 0)
         return bytes_of(s->from.data, s->from.len);
-    return bytes_of(s->req.key.data, s->req.key.len);
+    return codec_bytes(s->req.key);
 }
 
 /* Wraps `kvs` in a RangeStreamResponse and sends it. Only the last response has
@@ -101,8 +101,8 @@ static int next_piece(struct range_stream *s, bool *last)
     call_observe_range(call, err == 0, clock_mono_ns() - begin_ns);
     /* The first chunk has chosen the revision only now, after the guard's check. */
     if (err == 0 && s->header_rev == 0 && access_is_stale(&s->access))
-        err = access_range(call, request_bytes(s->req.key),
-                           request_bytes(s->req.range_end), &s->access);
+        err = access_range(call, codec_bytes(s->req.key),
+                           codec_bytes(s->req.range_end), &s->access);
     if (err < 0)
         goto out;
     if (s->header_rev == 0)
@@ -142,8 +142,8 @@ static bool may_read_range(struct access_guard *guard,
 {
     const Etcdserverpb__RangeRequest *req = &range_stream_of_guard(guard)->req;
 
-    return access_guard_may_read(guard, who, request_bytes(req->key),
-                                 request_bytes(req->range_end));
+    return access_guard_may_read(guard, who, codec_bytes(req->key),
+                                 codec_bytes(req->range_end));
 }
 
 static void resume_range_stream(struct access_guard *guard)
@@ -168,8 +168,8 @@ static int permit_stream(struct range_stream *s)
         may_read_range, resume_range_stream, end_range_stream};
 
     access_guard_open(&s->guard, s->call, &guarded);
-    return access_range(s->call, request_bytes(s->req.key),
-                        request_bytes(s->req.range_end), &s->access);
+    return access_range(s->call, codec_bytes(s->req.key),
+                        codec_bytes(s->req.range_end), &s->access);
 }
 
 static void advance_stream(struct range_stream *s)

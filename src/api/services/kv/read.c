@@ -39,9 +39,8 @@ static int permit_range(struct read *read)
 {
     const Etcdserverpb__RangeRequest *req = &read->req.range;
 
-    return access_range(read->call, bytes_of(req->key.data, req->key.len),
-                        bytes_of(req->range_end.data, req->range_end.len),
-                        &read->access);
+    return access_range(read->call, codec_bytes(req->key),
+                        codec_bytes(req->range_end), &read->access);
 }
 
 /* Runs on the thread that owns `reader`. Sets *now_ns to the time at which the
@@ -87,8 +86,8 @@ static bool has_more_keys_than(const struct read *read, int64_t keys)
 {
     const Etcdserverpb__RangeRequest *req = &read->req.range;
     struct mvcc_range range = {
-        .key = bytes_of(req->key.data, req->key.len),
-        .end = bytes_of(req->range_end.data, req->range_end.len),
+        .key = codec_bytes(req->key),
+        .end = codec_bytes(req->range_end),
         .rev = req->revision,
     };
 
@@ -346,8 +345,7 @@ void read_start_range(struct rpc_call *call)
         call_fail_malformed(call);
         return;
     }
-    rpc_load_set_key(
-        call, bytes_of(read->req.range.key.data, read->req.range.key.len));
+    rpc_load_set_key(call, codec_bytes(read->req.range.key));
     err = request_check_range(&read->req.range);
     if (err < 0)
         rpc_fail(call, err);

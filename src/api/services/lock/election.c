@@ -6,11 +6,6 @@
 #include "chorad/codec.h"
 #include "election.pb-c.h"
 
-static struct bytes bytes_from(ProtobufCBinaryData b)
-{
-    return bytes_of(b.data, b.len);
-}
-
 /* ---- Campaign ---- */
 
 /* As in etcd, the response has the header of the claim's first transaction,
@@ -38,8 +33,8 @@ static void open_campaign(struct rpc_call *call)
         call_unpack(call, &v3electionpb__campaign_request__descriptor);
 
     if (req != NULL)
-        claim_open(call, &kind, bytes_from(req->name), req->lease,
-                   bytes_from(req->value));
+        claim_open(call, &kind, codec_bytes(req->name), req->lease,
+                   codec_bytes(req->value));
 }
 
 /* ---- Proclaim and Resign: one transaction with a leader's key ------------ */
@@ -82,7 +77,7 @@ static void start_step(struct rpc_call *call,
         lock_fail(call, ERR_LEADER_MISSING);
         return;
     }
-    rpc_load_set_key(call, bytes_from(leader->key));
+    rpc_load_set_key(call, codec_bytes(leader->key));
     step = arena_zalloc(&call->arena, sizeof(*step));
     step->call = call;
     step->leader = leader;
@@ -117,7 +112,7 @@ static void run_proclaim(struct step *step)
 {
     subrequest_txn(&step->request, step->call,
                    lock_txn_change(&step->call->arena,
-                                   bytes_from(step->leader->key),
+                                   codec_bytes(step->leader->key),
                                    step->leader->rev, step->value, step->lease),
                    proclaimed);
 }
@@ -128,7 +123,7 @@ static void open_proclaim(struct rpc_call *call)
         call_unpack(call, &v3electionpb__proclaim_request__descriptor);
 
     if (req != NULL)
-        start_step(call, req->leader, bytes_from(req->value), run_proclaim);
+        start_step(call, req->leader, codec_bytes(req->value), run_proclaim);
 }
 
 /* Resign succeeds whether or not it deleted a key. */
@@ -151,7 +146,7 @@ static void run_resign(struct step *step)
 {
     subrequest_txn(&step->request, step->call,
                    lock_txn_release(&step->call->arena,
-                                    bytes_from(step->leader->key),
+                                    codec_bytes(step->leader->key),
                                     step->leader->rev),
                    resigned);
 }

@@ -22,8 +22,8 @@ static void open_lock(struct rpc_call *call)
         call_unpack(call, &v3lockpb__lock_request__descriptor);
 
     if (req != NULL)
-        claim_open(call, &kind, bytes_of(req->name.data, req->name.len),
-                   req->lease, bytes_of(NULL, 0));
+        claim_open(call, &kind, codec_bytes(req->name), req->lease,
+                   bytes_of(NULL, 0));
 }
 
 /* ---- Unlock ---- */
@@ -51,7 +51,7 @@ static void open_unlock(struct rpc_call *call)
 
     if (req == NULL)
         return;
-    key = bytes_of(req->key.data, req->key.len);
+    key = codec_bytes(req->key);
     rpc_load_set_key(call, key);
     subrequest_delete(arena_alloc(&call->arena, sizeof(struct subrequest)),
                       call, key, unlocked);

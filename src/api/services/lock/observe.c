@@ -53,8 +53,7 @@ static struct observer *new_observer(struct rpc_call *call)
         return NULL;
     o = arena_zalloc(&call->arena, sizeof(*o));
     o->call = call;
-    lock_range(&call->arena, bytes_of(req->name.data, req->name.len),
-               &o->prefix, &o->end);
+    lock_range(&call->arena, codec_bytes(req->name), &o->prefix, &o->end);
     rpc_load_set_key(call, o->prefix);
     o->barrier.call = call;
     o->waiter.call = call;

@@ -174,7 +174,7 @@ int lock_read_claimed(struct arena *arena, struct bytes response,
     if (kv == NULL)
         return ERR_MALFORMED;
     claimed->rev = kv->create_revision;
-    claimed->value = bytes_of(kv->value.data, kv->value.len);
+    claimed->value = codec_bytes(kv->value);
     return 0;
 }
 
