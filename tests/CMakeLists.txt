@@ -31,6 +31,7 @@ target_link_libraries(unit_helpers PRIVATE ${CHORAD_MODULES} proto
 # The engine's test has it, what stands below it, and hooks of the test's own.
 set(links_test_node_engine node_engine)
 set(links_test_base_dir_list base)
+set(links_test_dir_read_errors etcd_files logrotate objstore tls)
 set(links_test_health_counters node_health)
 set(links_test_removal_plan admin)
 set(links_test_standing_decide node_standing)

@@ -245,7 +245,12 @@ int data_old_link_wal(const struct data_old_move *move, const char *name,
                       struct errmsg *msg);
 
 /* Calls `visit` with each before-restore-TIME name in the directory, oldest first, until a
- * call fails. */
+ * call fails. Also fails if the directory cannot be read, but not if it is missing, is no
+ * directory, or may not be opened. */
+int data_old_for_each(const char *data_dir,
+                      int (*visit)(void *arg, const char *name), void *arg,
+                      struct errmsg *msg);
+/* The same, without a message. */
 int data_old_visit(const char *data_dir,
                    int (*visit)(void *arg, const char *name), void *arg);
 

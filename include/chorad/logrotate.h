@@ -35,7 +35,7 @@ struct log_backup {
 char *log_backup_path(const char *path, int64_t time_ms, bool local_time);
 
 /* Lists the backups of the log at `path`, newest first. A file and its compressed
- * copy are separate entries. Fails with the errors of opendir(3). */
+ * copy are separate entries. Fails with the errors of dir_list_read, and then lists nothing. */
 int log_backups_list(const char *path, bool local_time, struct log_backup **out,
                      size_t *n);
 void log_backups_free(struct log_backup *backups, size_t n);

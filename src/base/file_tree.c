@@ -1,27 +1,11 @@
 /* Removes a directory tree without following links or entering other file systems. */
 #include "chorad/base/file.h"
 
-#include <dirent.h>
+#include "chorad/base/dir_list.h"
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-/* Appends each name with its terminating NUL. A directory that cannot be read lists
- * nothing: rmdir then removes it if it is empty, and fails otherwise. */
-static void list_names(const char *path, struct buf *names)
-{
-    DIR *dir = opendir(path);
-    const struct dirent *entry;
-
-    if (dir == NULL)
-        return;
-    while ((entry = readdir(dir)) != NULL)
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            buf_append(names, entry->d_name, strlen(entry->d_name) + 1);
-    (void)closedir(dir);
-}
 
 static int removal_result(int result, const char *path, struct errmsg *msg)
 {
@@ -36,7 +20,7 @@ static int removal_result(int result, const char *path, struct errmsg *msg)
 static int remove_entry(const char *path, const struct stat *parent,
                         struct errmsg *msg)
 {
-    struct buf names = {0};
+    struct dir_list list = {0};
     struct stat st;
     int err = 0;
 
@@ -45,16 +29,17 @@ static int remove_entry(const char *path, const struct stat *parent,
     if (!S_ISDIR(st.st_mode))
         return removal_result(unlink(path), path, msg);
     if (parent == NULL || st.st_dev == parent->st_dev)
-        list_names(path, &names);
-    for (size_t at = 0; at < names.len && err == 0;) {
-        const char *name = (const char *)names.data + at;
-        char *child = mem_printf("%s/%s", path, name);
+        err = dir_list_read_if_exists(&list, path, msg);
+    /* An empty directory can be removed even if it cannot be listed. */
+    if (err < 0)
+        return rmdir(path) == 0 ? 0 : err;
+    for (size_t i = 0; i < list.count && err == 0; i++) {
+        char *child = mem_printf("%s/%s", path, list.entries[i].name);
 
         err = remove_entry(child, &st, msg);
         free(child);
-        at += strlen(name) + 1;
     }
-    buf_close(&names);
+    dir_list_close(&list);
     return err < 0 ? err : removal_result(rmdir(path), path, msg);
 }
 

@@ -1,10 +1,10 @@
 /* Exports the kernel's statistics for this process, as the process_* metrics of
  * Prometheus's Go client and the os_fd_* metrics of etcd. */
 #include "process.h"
+#include "chorad/base/dir_list.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/usage.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -53,18 +53,16 @@ uint64_t process_fd_limit(void)
 static double open_fds(void)
 {
     struct stat st;
-    double n = 0;
-    DIR *dir;
+    struct dir_list list;
+    double n;
 
     if (stat("/proc/self/fd", &st) == 0 && st.st_size > 0)
         return (double)st.st_size;
-    dir = opendir("/proc/self/fd");
-    if (dir == NULL)
+    if (dir_list_read(&list, "/proc/self/fd", NULL) < 0)
         return 0;
-    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;)
-        n += entry->d_name[0] != '.';
-    closedir(dir);
-    return n - 1; /* exclude opendir's own descriptor */
+    n = (double)list.count - 1; /* exclude the listing's own descriptor */
+    dir_list_close(&list);
+    return n;
 }
 
 /* Returns the process's start time in Unix seconds: the boot time plus its

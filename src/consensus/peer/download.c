@@ -3,13 +3,13 @@
 #include "download.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/queue.h"
 #include "chorad/base/size.h"
 #include "chorad/base/units.h"
 #include "inbound.h"
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -390,22 +390,22 @@ void download_cancel(struct download *d)
 
 void downloads_clean(const char *dir)
 {
-    DIR *d = opendir(dir);
-    const struct dirent *entry;
+    struct dir_list list;
     struct errmsg msg;
 
-    if (d == NULL)
-        return;
+    if (dir_list_read_if_exists(&list, dir, &msg) < 0)
+        log_warn("failed to look for temporary snapshot files",
+                 LOG_STR("error", msg.text));
     /* No download is in progress at startup. The node renames each image that
      * it keeps, so the tmp* files are leftovers. */
-    while ((entry = readdir(d)) != NULL) {
-        if (strncmp(entry->d_name, "tmp", 3) != 0)
+    for (size_t i = 0; i < list.count; i++) {
+        if (strncmp(list.entries[i].name, "tmp", 3) != 0)
             continue;
-        char *path = mem_printf("%s/%s", dir, entry->d_name);
+        char *path = mem_printf("%s/%s", dir, list.entries[i].name);
         if (file_remove_tree(path, &msg) < 0)
             log_warn("failed to remove a temporary snapshot file",
                      LOG_STR("path", path), LOG_STR("error", msg.text));
         free(path);
     }
-    (void)closedir(d);
+    dir_list_close(&list);
 }

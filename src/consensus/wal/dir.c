@@ -1,7 +1,7 @@
 /* Performs the file system operations on the WAL directory and its segments. */
 #include "dir.h"
+#include "chorad/base/dir_list.h"
 #include "chorad/base/mem.h"
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -58,31 +58,22 @@ static int by_seq(const void *a, const void *b)
 int wal_dir_list(const char *dir, struct wal_name **names, size_t *count,
                  struct errmsg *msg)
 {
-    DIR *d = opendir(dir);
+    struct dir_list files;
     struct wal_name *list = NULL;
     size_t n = 0;
     size_t cap = 0;
-    const struct dirent *entry;
+    int err = dir_list_read(&files, dir, msg);
 
-    if (d == NULL)
-        return err_errno(msg, errno, "%s", dir);
-    /* readdir returns NULL both at the end and on an error, so errno must be
-     * cleared. */
-    errno = 0;
-    while ((entry = readdir(d)) != NULL) {
+    if (err < 0)
+        return err;
+    for (size_t i = 0; i < files.count; i++) {
         struct wal_name name;
-        if (parse_segment_name(&name, entry->d_name)) {
+        if (parse_segment_name(&name, files.entries[i].name)) {
             list = mem_grow(list, &cap, n + 1, sizeof(*list));
             list[n++] = name;
         }
-        errno = 0;
     }
-    int errnum = errno;
-    (void)closedir(d);
-    if (errnum != 0) {
-        free(list);
-        return err_errno(msg, errnum, "%s", dir);
-    }
+    dir_list_close(&files);
     if (n > 0)
         qsort(list, n, sizeof(*list), by_seq);
     *names = list;

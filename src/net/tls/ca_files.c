@@ -2,10 +2,10 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/dir_list.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -167,9 +167,11 @@ static bool is_hash_name(const char *name)
 }
 
 /* Returns false if a limit may have hidden a file. */
-static bool read_ca_entries(struct ca_set *set, const char *dir, DIR *entries)
+static bool read_ca_entries(struct ca_set *set, const char *dir,
+                            const struct dir_list *list)
 {
-    for (const struct dirent *entry; (entry = readdir(entries)) != NULL;) {
+    for (size_t i = 0; i < list->count; i++) {
+        const char *name = list->entries[i].name;
         char *path;
 
         if (set->files_read == CA_SET_FILES_MAX) {
@@ -177,8 +179,8 @@ static bool read_ca_entries(struct ca_set *set, const char *dir, DIR *entries)
             return false;
         }
         set->files_read++;
-        path = mem_printf("%s/%s", dir, entry->d_name);
-        (void)read_ca_file(set, path, is_hash_name(entry->d_name));
+        path = mem_printf("%s/%s", dir, name);
+        (void)read_ca_file(set, path, is_hash_name(name));
         free(path);
     }
     return set->bytes_read <= CA_SET_BYTES_MAX - CA_SET_FILE_BYTES_MAX;
@@ -186,16 +188,17 @@ static bool read_ca_entries(struct ca_set *set, const char *dir, DIR *entries)
 
 static void read_ca_dir(struct ca_set *set, const char *dir)
 {
-    DIR *entries = opendir(dir);
-    bool is_listed = entries != NULL || errno != EACCES;
+    struct dir_list list;
+    bool is_listed = true;
 
-    if (entries != NULL) {
-        is_listed = read_ca_entries(set, dir, entries);
-        (void)closedir(entries);
-    } else if (errno == ENOTDIR) {
+    if (dir_list_read_if_exists(&list, dir, NULL) == 0)
+        is_listed = list.count == 0 || read_ca_entries(set, dir, &list);
+    else if (list.errnum == ENOTDIR)
         /* OpenSSL accepts a file in place of a directory. */
         (void)ca_set_read_file(set, dir);
-    }
+    else
+        is_listed = false;
+    dir_list_close(&list);
     if (!is_listed)
         buf_append(&set->unlisted, dir, strlen(dir) + 1);
 }

@@ -1,10 +1,10 @@
 /* Moves and removes the entries of a directory that cannot be renamed itself. */
 #include "internal.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/mem.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -86,20 +86,17 @@ int data_move_file(const char *from, const char *to, struct errmsg *msg)
 static int list_matches(const char *dir, const char *pattern, struct buf *names,
                         struct errmsg *msg)
 {
-    struct dirent **entries;
-    int count = scandir(dir, &entries, NULL, alphasort);
+    struct dir_list list;
+    int err = dir_list_read_if_exists(&list, dir, msg);
 
-    if (count < 0)
-        return errno == ENOENT ? 0 : err_errno(msg, errno, "list %s", dir);
-    for (int i = 0; i < count; i++) {
-        const char *name = entries[i]->d_name;
+    for (size_t i = 0; i < list.count; i++) {
+        const char *name = list.entries[i].name;
 
         if (name[0] != '.' && fnmatch(pattern, name, FNM_EXTMATCH) == 0)
             buf_append(names, name, strlen(name) + 1);
-        free(entries[i]);
     }
-    free(entries);
-    return 0;
+    dir_list_close(&list);
+    return err;
 }
 
 /* After an error it returns true, so that the next step reports it. */

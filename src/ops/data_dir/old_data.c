@@ -1,10 +1,11 @@
 /* Finds the data that a restore has moved aside, and names it in messages. */
 #include "internal.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/mem.h"
 
-#include <dirent.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,27 +16,34 @@ struct old_search {
     struct errmsg *msg;
 };
 
-static int is_old_name(const struct dirent *entry)
+int data_old_for_each(const char *data_dir,
+                      int (*visit)(void *arg, const char *name), void *arg,
+                      struct errmsg *msg)
 {
-    return strncmp(entry->d_name, DATA_OLD_PREFIX, strlen(DATA_OLD_PREFIX)) ==
-           0;
+    struct dir_list list;
+    struct errmsg cause;
+    int err = dir_list_read_if_exists(&list, data_dir, &cause);
+
+    /* The code that opens the data reports a wrong path or owner, with better advice. */
+    if (list.errnum == ENOTDIR || list.errnum == EACCES)
+        return 0;
+    if (err < 0)
+        return err_set(msg, err, "cannot check for an interrupted restore: %s",
+                       cause.text);
+    for (size_t i = 0; i < list.count && err == 0; i++) {
+        const char *name = list.entries[i].name;
+
+        if (strncmp(name, DATA_OLD_PREFIX, strlen(DATA_OLD_PREFIX)) == 0)
+            err = visit(arg, name);
+    }
+    dir_list_close(&list);
+    return err;
 }
 
 int data_old_visit(const char *data_dir,
                    int (*visit)(void *arg, const char *name), void *arg)
 {
-    struct dirent **entries;
-    int count = scandir(data_dir, &entries, is_old_name, alphasort);
-    int err = 0;
-
-    for (int i = 0; i < count; i++) {
-        if (err == 0)
-            err = visit(arg, entries[i]->d_name);
-        free(entries[i]);
-    }
-    if (count >= 0)
-        free(entries);
-    return err;
+    return data_old_for_each(data_dir, visit, arg, NULL);
 }
 
 static int add_old_path(void *arg, const char *name)
@@ -54,7 +62,7 @@ char *data_old_list(const char *data_dir)
     struct old_search search = {.data_dir = data_dir};
     char *list = NULL;
 
-    (void)data_old_visit(data_dir, add_old_path, &search);
+    (void)data_old_for_each(data_dir, add_old_path, &search, NULL);
     if (search.paths.len > 0)
         list = mem_printf("%.*s", (int)search.paths.len,
                           (const char *)search.paths.data);
@@ -104,7 +112,7 @@ int data_old_drop_obsolete_marks(const char *data_dir, struct errmsg *msg)
 {
     struct old_search search = {.data_dir = data_dir, .msg = msg};
 
-    return data_old_visit(data_dir, drop_obsolete_mark, &search);
+    return data_old_for_each(data_dir, drop_obsolete_mark, &search, msg);
 }
 
 static int check_old_complete(const char *dir, struct errmsg *msg)
@@ -146,5 +154,6 @@ int data_old_check_complete(const char *data_dir, struct errmsg *msg)
     struct old_search search = {.data_dir = data_dir, .msg = msg};
     int err = check_old_complete(data_dir, msg);
 
-    return err < 0 ? err : data_old_visit(data_dir, check_old_name, &search);
+    return err < 0 ? err
+                   : data_old_for_each(data_dir, check_old_name, &search, msg);
 }

@@ -207,5 +207,6 @@ int data_old_finish_server_move(const char *data_dir, const char *wal_dir,
     struct server_moves s = {{.data_dir = data_dir, .wal_dir = wal_dir}, msg};
     int err = data_old_drop_obsolete_marks(data_dir, msg);
 
-    return err < 0 ? err : data_old_visit(data_dir, resume_server_move, &s);
+    return err < 0 ? err
+                   : data_old_for_each(data_dir, resume_server_move, &s, msg);
 }

@@ -10,8 +10,8 @@
  *                                           and only the store then shows what is lost. */
 #include "internal.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
-#include <dirent.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -70,15 +70,16 @@ bool import_is_superseded(const char *data_dir, const char *wal_dir)
 static int check_image_indexes(const char *snap_dir, uint64_t index,
                                struct errmsg *msg)
 {
-    DIR *dir = opendir(snap_dir);
-    const struct dirent *entry;
+    struct dir_list list;
     uint64_t newest = index;
+    int err = dir_list_read_if_exists(&list, snap_dir, msg);
 
-    if (dir == NULL)
-        return 0;
-    while ((entry = readdir(dir)) != NULL) {
-        struct data_path path = data_path(snap_dir, entry->d_name);
-        enum etcd_file_kind kind = etcd_file_kind(entry->d_name);
+    if (err < 0)
+        return err_wrap(msg, err, "cannot check for a newer database");
+    for (size_t i = 0; i < list.count; i++) {
+        const char *name = list.entries[i].name;
+        struct data_path path = data_path(snap_dir, name);
+        enum etcd_file_kind kind = etcd_file_kind(name);
         bool is_etcd = kind == ETCD_FILE_OWN;
         struct snapshot_info info;
 
@@ -95,7 +96,7 @@ static int check_image_indexes(const char *snap_dir, uint64_t index,
                       newest, is_etcd ? "catch up" : "finish the installation",
                       path.text);
     }
-    (void)closedir(dir);
+    dir_list_close(&list);
     return newest > index ? ERR_INVALID : 0;
 }
 

@@ -1,9 +1,9 @@
 /* Names the backups of a log file and lists the existing ones. */
 #include "internal.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/mem.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -110,23 +110,22 @@ int log_backups_list(const char *path, bool local_time, struct log_backup **out,
     struct parts p = split_log_path(path);
     char *dir = p.dir_len == 0 ? mem_strdup("./")
                                : mem_printf("%.*s", (int)p.dir_len, path);
-    DIR *d = opendir(dir);
-    int err = d == NULL ? err_errno(NULL, errno, "%s", dir) : 0;
-    const struct dirent *entry;
+    struct dir_list list;
+    int err = dir_list_read(&list, dir, NULL);
 
     *out = NULL;
     *n = 0;
-    while (d != NULL && (entry = readdir(d)) != NULL) {
+    for (size_t i = 0; i < list.count; i++) {
+        const char *name = list.entries[i].name;
         struct log_backup backup;
 
-        if (!parse_backup_name(entry->d_name, &p, local_time, &backup))
+        if (!parse_backup_name(name, &p, local_time, &backup))
             continue;
-        backup.path = mem_printf("%s%s", dir, entry->d_name);
+        backup.path = mem_printf("%s%s", dir, name);
         *out = mem_realloc(*out, (*n + 1) * sizeof(**out));
         (*out)[(*n)++] = backup;
     }
-    if (d != NULL)
-        (void)closedir(d);
+    dir_list_close(&list);
     free(dir);
     if (*n > 1)
         qsort(*out, *n, sizeof(**out), compare_backups);

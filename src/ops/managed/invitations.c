@@ -4,11 +4,11 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/file_lock.h"
 #include "chorad/pki.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/crypto.h>
@@ -174,26 +174,24 @@ int managed_list_invitations(const char *dir,
                              struct errmsg *msg)
 {
     struct invitations all;
-    struct dirent **entries = NULL;
+    struct dir_list list = {0};
     int err = lock_invitations(&all, dir, "", msg);
-    int count = err == 0 ? scandir(all.dir, &entries, NULL, alphasort) : 0;
 
-    if (count < 0)
-        err = err_errno(msg, errno, "list %s", all.dir);
-    for (int i = 0; i < count; i++) {
-        char *suffix = strrchr(entries[i]->d_name, '.');
+    if (err == 0)
+        err = dir_list_read(&list, all.dir, msg);
+    for (size_t i = 0; i < list.count && err == 0; i++) {
+        char *name = list.entries[i].name;
+        char *suffix = strrchr(name, '.');
         struct managed_invitation invitation;
 
-        if (err == 0 && suffix != NULL && strcmp(suffix, SUFFIX) == 0) {
-            *suffix = '\0';
-            err =
-                read_invitation(all.dir, entries[i]->d_name, &invitation, msg);
-            if (err == 0)
-                visit(entries[i]->d_name, &invitation);
-        }
-        free(entries[i]);
+        if (suffix == NULL || strcmp(suffix, SUFFIX) != 0)
+            continue;
+        *suffix = '\0';
+        err = read_invitation(all.dir, name, &invitation, msg);
+        if (err == 0)
+            visit(name, &invitation);
     }
-    free(entries);
+    dir_list_close(&list);
     unlock_invitations(&all);
     return err;
 }

@@ -2,24 +2,19 @@
  * cannot work are fatal. Unexpected files and permissions cause warnings with etcd's messages. */
 #include "dirs.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/data_dir.h"
 
-#include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
 
 static bool is_own_name(const char *name)
 {
-    static const char *const own[] = {".",
-                                      "..",
-                                      DATA_MEMBER,
-                                      DATA_AUDIT,
-                                      DATA_README,
-                                      (DATA_README ".tmp"),
-                                      DATA_NAME_LOST,
-                                      DATA_REJOIN_PENDING};
+    static const char *const own[] = {DATA_MEMBER,    DATA_AUDIT,
+                                      DATA_README,    (DATA_README ".tmp"),
+                                      DATA_NAME_LOST, DATA_REJOIN_PENDING};
 
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
         if (strcmp(name, own[i]) == 0)
@@ -39,22 +34,21 @@ static bool is_configured_dir(const struct config *config, const char *name)
 
 static void name_strange_files(const struct config *config)
 {
-    struct dirent **entries;
-    /* The entries are sorted, so that every startup logs them in the same
-     * order. At the first startup, the directory may not exist yet. */
-    int n = scandir(config->data_dir, &entries, NULL, alphasort);
+    struct dir_list list;
 
-    for (int i = 0; i < n; i++) {
-        const char *name = entries[i]->d_name;
+    /* At the first startup, the directory may not exist yet. The check of the layout has
+     * already refused one that cannot be read. */
+    if (dir_list_read(&list, config->data_dir, NULL) < 0)
+        return;
+    for (size_t i = 0; i < list.count; i++) {
+        const char *name = list.entries[i].name;
 
         if (!is_own_name(name) && !is_configured_dir(config, name))
             log_warn("found invalid file under data directory",
                      LOG_STR("filename", name),
                      LOG_STR("data-dir", config->data_dir));
-        free(entries[i]);
     }
-    if (n >= 0)
-        free(entries);
+    dir_list_close(&list);
 }
 
 /* Exits if a restore was interrupted. The member would otherwise find no data,

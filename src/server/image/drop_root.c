@@ -3,12 +3,12 @@
 #include "server/image.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/mem.h"
 #include "chorad/data_dir.h"
 #include "user_access.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
 #include <fts.h>
@@ -28,7 +28,7 @@
 #define DATA_ENTRIES                                                           \
     "@(" DATA_MEMBER "|" DATA_NAME_LOST "|" DATA_FIXTURES "|" DATA_README      \
     "|" DATA_AUDIT "|" DATA_REJOIN_PENDING ")?(.tmp)"
-#define WAL_ENTRIES "!(.|..|lost+found)"
+#define WAL_ENTRIES "!(lost+found)"
 
 struct owner {
     uid_t uid;
@@ -139,26 +139,26 @@ static int give_directory(const char *dir, const char *pattern, uid_t uid,
                           struct errmsg *msg)
 {
     struct stat st;
-    DIR *list;
-    int err = 0;
+    struct dir_list list;
+    int err;
 
     make_reachable_dir(dir);
     if (stat(dir, &st) != 0)
         return err_errno(msg, errno, "stat %s", dir);
     if (file_is_same(dir, "/"))
         return err_set(msg, ERR_INVALID, "it cannot write to /");
-    /* A failure to open the directory is ignored: without CAP_DAC_OVERRIDE,
-     * root may be unable to list one that `uid` already owns. */
-    list = opendir(dir);
-    for (const struct dirent *entry;
-         err == 0 && list != NULL && (entry = readdir(list)) != NULL;) {
-        struct data_path path = data_path(dir, entry->d_name);
+    err = dir_list_read(&list, dir, msg);
+    /* Without CAP_DAC_OVERRIDE, root may be unable to list a directory that `uid` already
+     * owns. */
+    if (list.errnum == EACCES)
+        err = 0;
+    for (size_t i = 0; i < list.count && err == 0; i++) {
+        const char *name = list.entries[i].name;
 
-        if (fnmatch(pattern, entry->d_name, FNM_EXTMATCH) == 0)
-            err = give_tree(path.text, uid, msg);
+        if (fnmatch(pattern, name, FNM_EXTMATCH) == 0)
+            err = give_tree(data_path(dir, name).text, uid, msg);
     }
-    if (list != NULL)
-        (void)closedir(list);
+    dir_list_close(&list);
     if (err == 0 && st.st_uid != uid && (st.st_mode & S_IRWXO) != S_IRWXO &&
         chown(dir, uid, (gid_t)-1) != 0)
         err = err_errno(msg, errno, "chown %s", dir);

@@ -3,11 +3,12 @@
  * real user instead of the effective one. */
 #include "user_access.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/mem.h"
 #include "chorad/data_dir.h"
 
-#include <dirent.h>
+#include <errno.h>
 #include <fnmatch.h>
 #include <fts.h>
 #include <libgen.h>
@@ -99,6 +100,19 @@ static void need_token_keys(struct access_check *check, const char *options)
     }
 }
 
+/* Lists nothing after an error. Only need_file judges a path that is missing, is no directory,
+ * or may not be opened. */
+static void need_listing(struct access_check *check, const char *dir,
+                         struct dir_list *list)
+{
+    struct errmsg cause;
+    int err = dir_list_read_if_exists(list, dir, &cause);
+
+    if (err < 0 && check->err == 0 && list->errnum != ENOTDIR &&
+        list->errnum != EACCES)
+        check->err = err_set(check->msg, err, "it cannot %s", cause.text);
+}
+
 /* Checks each directory of a colon-separated list, and the files in it. */
 static void need_ca_dirs(struct access_check *check, const char *dirs)
 {
@@ -106,20 +120,19 @@ static void need_ca_dirs(struct access_check *check, const char *dirs)
 
     for (char *rest = copy; rest != NULL;) {
         const char *dir = strsep(&rest, ":");
-        DIR *entries = opendir(dir);
+        struct dir_list list;
 
         need_file(check, dir, R_OK);
-        if (entries == NULL)
-            continue;
-        for (const struct dirent *entry; (entry = readdir(entries)) != NULL;) {
-            char *path = mem_printf("%s/%s", dir, entry->d_name);
+        need_listing(check, dir, &list);
+        for (size_t i = 0; i < list.count; i++) {
+            char *path = mem_printf("%s/%s", dir, list.entries[i].name);
             struct stat file;
 
             if (stat(path, &file) == 0 && S_ISREG(file.st_mode))
                 need_file(check, path, R_OK);
             free(path);
         }
-        (void)closedir(entries);
+        dir_list_close(&list);
     }
     free(copy);
 }
@@ -154,18 +167,17 @@ static void need_inputs(struct access_check *check, const struct config *c)
 static void need_audit_log(struct access_check *check, const char *dir)
 {
     struct data_path usual = data_path(check->data_dir, DATA_AUDIT);
-    DIR *entries;
+    struct dir_list list;
 
     if (strcmp(dir, usual.text) == 0 || file_is_same(dir, usual.text))
         return;
     need_directory(check, dir);
-    entries = opendir(dir);
-    if (entries == NULL)
-        return;
-    for (const struct dirent *entry; (entry = readdir(entries)) != NULL;)
-        if (fnmatch("*.log", entry->d_name, 0) == 0)
-            need_file(check, data_path(dir, entry->d_name).text, R_OK | W_OK);
-    (void)closedir(entries);
+    need_listing(check, dir, &list);
+    for (size_t i = 0; i < list.count; i++)
+        if (fnmatch("*.log", list.entries[i].name, 0) == 0)
+            need_file(check, data_path(dir, list.entries[i].name).text,
+                      R_OK | W_OK);
+    dir_list_close(&list);
 }
 
 static void need_outputs(struct access_check *check, const struct config *c)

@@ -1,10 +1,10 @@
 /* Restarts the server by executing the running program again. */
 #include "restart.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -21,17 +21,20 @@
  * restart. */
 static void close_files_on_exec(void)
 {
-    DIR *dir = opendir("/proc/self/fd");
-    const struct dirent *entry;
+    struct dir_list list;
+    struct errmsg msg;
 
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
-        long fd = strtol(entry->d_name, NULL, 10);
+    if (dir_list_read_if_exists(&list, "/proc/self/fd", &msg) < 0)
+        log_warn("failed to list the open files, so some may stay open after "
+                 "the restart",
+                 LOG_STR("error", msg.text));
+    for (size_t i = 0; i < list.count; i++) {
+        long fd = strtol(list.entries[i].name, NULL, 10);
 
         if (fd > STDERR_FILENO)
             (void)fcntl((int)fd, F_SETFD, FD_CLOEXEC);
     }
-    if (dir != NULL)
-        (void)closedir(dir);
+    dir_list_close(&list);
 }
 
 /* Returns the path to execute. The kernel names a process after that path, and

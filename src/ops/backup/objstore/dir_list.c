@@ -2,9 +2,8 @@
  * order and to remove unfinished uploads. */
 #include "dir.h"
 
-#include <dirent.h>
+#include "chorad/base/dir_list.h"
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -39,14 +38,18 @@ static int compare_descending(const void *a, const void *b)
     return strcmp(*(char *const *)b, *(char *const *)a);
 }
 
-static bool is_directory(DIR *dir, const struct dirent *entry)
+static bool is_directory(const char *dir, const struct dir_entry *entry)
 {
     struct stat st;
+    char *path;
+    bool is_dir;
 
-    if (entry->d_type != DT_UNKNOWN && entry->d_type != DT_LNK)
-        return entry->d_type == DT_DIR;
-    return fstatat(dirfd(dir), entry->d_name, &st, 0) == 0 &&
-           S_ISDIR(st.st_mode);
+    if (entry->type != DIR_ENTRY_UNKNOWN)
+        return entry->type == DIR_ENTRY_DIRECTORY;
+    path = mem_printf("%s%s", dir, entry->name);
+    is_dir = stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+    free(path);
+    return is_dir;
 }
 
 static bool may_contain_objects(const struct objstore_listing *listing,
@@ -58,42 +61,45 @@ static bool may_contain_objects(const struct objstore_listing *listing,
            strncmp(dir, listing->after, strlen(dir)) >= 0;
 }
 
-static int remove_if_old_upload(const struct dir_walk *walk, DIR *dir,
+static int remove_if_old_upload(const struct dir_walk *walk, const char *dir,
                                 const char *parent, const char *file,
                                 struct errmsg *msg)
 {
     struct stat st;
     char *name;
+    char *path;
     int err = 0;
 
     if (!objstore_has_prefix(file, DIR_UPLOAD_PREFIX) ||
         strlen(file) <= DIR_UPLOAD_PREFIX_LEN)
         return 0;
     name = mem_printf("%s%s", parent, file + DIR_UPLOAD_PREFIX_LEN);
+    path = mem_printf("%s%s", dir, file);
     if (objstore_has_prefix(name, walk->listing->prefix) &&
-        fstatat(dirfd(dir), file, &st, 0) == 0 &&
-        st.st_mtime <= walk->upload_cutoff &&
-        unlinkat(dirfd(dir), file, 0) != 0 && errno != ENOENT)
-        err = err_errno(msg, errno, "delete %s/%s%s", walk->store->location,
-                        parent, file);
+        stat(path, &st) == 0 && st.st_mtime <= walk->upload_cutoff &&
+        unlink(path) != 0 && errno != ENOENT)
+        err = err_errno(msg, errno, "delete %s", path);
+    free(path);
     free(name);
     return err;
 }
 
-static int add_dir_entry(struct dir_walk *walk, DIR *dir, const char *parent,
-                         const struct dirent *entry, struct errmsg *msg)
+/* `dir` is the path of the entry's directory, and `parent` is its name in the store. Each ends
+ * with "/" unless it is empty. */
+static int add_dir_entry(struct dir_walk *walk, const char *dir,
+                         const char *parent, const struct dir_entry *entry,
+                         struct errmsg *msg)
 {
     const struct objstore_listing *listing = walk->listing;
     bool is_dir;
     char *name;
 
-    if (entry->d_name[0] == '.')
+    if (entry->name[0] == '.')
         return listing->visit != NULL
                    ? 0
-                   : remove_if_old_upload(walk, dir, parent, entry->d_name,
-                                          msg);
+                   : remove_if_old_upload(walk, dir, parent, entry->name, msg);
     is_dir = is_directory(dir, entry);
-    name = mem_printf("%s%s%s", parent, entry->d_name, is_dir ? "/" : "");
+    name = mem_printf("%s%s%s", parent, entry->name, is_dir ? "/" : "");
     if (is_dir ? may_contain_objects(listing, name)
                : listing->visit != NULL &&
                      objstore_has_prefix(name, listing->prefix) &&
@@ -108,23 +114,12 @@ static int walk_directory(struct dir_walk *walk, const char *name,
                           const char *path, struct errmsg *msg)
 {
     size_t start = walk->pending.len;
-    DIR *dir = opendir(path);
-    int err = 0;
+    struct dir_list list;
+    int err = dir_list_read_if_exists(&list, path, msg);
 
-    if (dir == NULL)
-        return errno == ENOENT ? 0 : err_errno(msg, errno, "list %s", path);
-    while (err == 0) {
-        const struct dirent *entry;
-
-        errno = 0;
-        entry = readdir(dir);
-        if (entry == NULL) {
-            err = errno != 0 ? err_errno(msg, errno, "list %s", path) : 0;
-            break;
-        }
-        err = add_dir_entry(walk, dir, name, entry, msg);
-    }
-    (void)closedir(dir);
+    for (size_t i = 0; i < list.count && err == 0; i++)
+        err = add_dir_entry(walk, path, name, &list.entries[i], msg);
+    dir_list_close(&list);
     if (walk->pending.len > start)
         qsort(walk->pending.data + start,
               (walk->pending.len - start) / sizeof(char *), sizeof(char *),

@@ -2,9 +2,9 @@
  * acts as that user on a share that treats root as an anonymous one. */
 #include "dir.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pwd.h>
@@ -69,25 +69,30 @@ void objstore_dir_give(const struct objstore *store, const char *existing,
 }
 
 /* Returns whether the path is a directory that this user may not use. */
-static bool is_closed_directory(int at, const char *path, struct stat *status)
+static bool is_closed_directory(const char *path, struct stat *status)
 {
-    return fstatat(at, path, status, 0) == 0 && S_ISDIR(status->st_mode) &&
-           faccessat(at, path, R_OK | X_OK, 0) != 0 && errno == EACCES;
+    return stat(path, status) == 0 && S_ISDIR(status->st_mode) &&
+           access(path, R_OK | X_OK) != 0 && errno == EACCES;
 }
 
-/* The location itself may be open to everyone, unlike the folders that a member creates. */
+/* The location itself may be open to everyone, unlike the folders that a member creates. If
+ * it cannot be listed, the store's first listing reports that. */
 static bool has_closed_folder(const char *path, struct stat *status)
 {
-    DIR *dir = opendir(path);
+    struct dir_list list;
     bool found = false;
 
-    if (dir == NULL)
+    if (dir_list_read(&list, path, NULL) < 0)
         return false;
-    for (const struct dirent *entry; !found && (entry = readdir(dir)) != NULL;)
-        found = entry->d_name[0] != '.' &&
-                strcmp(entry->d_name, "lost+found") != 0 &&
-                is_closed_directory(dirfd(dir), entry->d_name, status);
-    (void)closedir(dir);
+    for (size_t i = 0; i < list.count && !found; i++) {
+        const char *name = list.entries[i].name;
+        char *folder = mem_printf("%s/%s", path, name);
+
+        found = name[0] != '.' && strcmp(name, "lost+found") != 0 &&
+                is_closed_directory(folder, status);
+        free(folder);
+    }
+    dir_list_close(&list);
     return found;
 }
 
@@ -109,7 +114,7 @@ void objstore_act_as_owner(struct objstore *store)
         return;
     store->gives_files = true;
     visible = file_nearest_existing(store->location);
-    if (is_closed_directory(AT_FDCWD, visible, &status) ||
+    if (is_closed_directory(visible, &status) ||
         has_closed_folder(store->location, &status))
         take_owner(store, &status);
     free(visible);
