@@ -118,7 +118,8 @@ chorad_module(node_health raft DIR health
 chorad_module(node_engine node_flow node_health request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h
     node/engine/hooks.h node/engine/leadership.h node/engine/reads.h
-    node/engine/replication.h node/engine/requests.h node/engine/work.h)
+    node/engine/replication.h node/engine/requests.h node/engine/state.h
+    node/engine/status.h node/engine/wal_access.h node/engine/work.h)
 chorad_module(node_domain node_flow domain
   DIR domain HEADERS node/domain.h chorad/node_config.h)
 chorad_module(node_remote node_domain node_engine peer member_status

@@ -4,51 +4,49 @@
 
 #include "node/backup_request.h"
 
-#include "chorad/base/clock.h"
-
 /* ---- engine: writes, reads, leadership, tasks ---- */
 
 void node_propose(struct node *node, struct node_request *request)
 {
-    engine_propose(&node->engine, request);
+    engine_propose(node->engine, request);
 }
 
 struct node_backlog node_backlog(const struct node *node)
 {
     return (struct node_backlog){
         .own_bytes = domain_unflushed_bytes(&node->domain),
-        .peer_bytes = engine_quorum_backlog_bytes(&node->engine)};
+        .peer_bytes = engine_quorum_backlog_bytes(node->engine)};
 }
 
 uint64_t node_timeout_ns(const struct node *node)
 {
-    return engine_timeout_ns(&node->engine);
+    return engine_timeout_ns(node->engine);
 }
 
 uint64_t node_election_ns(const struct node *node)
 {
-    return engine_election_ns(&node->engine);
+    return engine_election_ns(node->engine);
 }
 
 uint64_t node_next_id(struct node *node)
 {
-    return engine_next_id(&node->engine);
+    return engine_next_id(node->engine);
 }
 
 bool node_reads_free(const struct node *node)
 {
-    return engine_reads_free(&node->engine);
+    return engine_reads_free(node->engine);
 }
 
 void node_barrier(struct node *node, struct node_barrier *barrier)
 {
-    engine_barrier(&node->engine, barrier);
+    engine_barrier(node->engine, barrier);
 }
 
 void node_await_index(struct node *node, struct node_barrier *barrier,
                       uint64_t index)
 {
-    engine_await_index(&node->engine, barrier, index);
+    engine_await_index(node->engine, barrier, index);
 }
 
 void node_await_tokens(struct node *node, struct node_token_wait *wait)
@@ -59,25 +57,25 @@ void node_await_tokens(struct node *node, struct node_token_wait *wait)
 void node_move_leader(struct node *node, struct node_transfer *transfer)
 {
     if (transfer->to == CLUSTER_ANY_TRANSFEREE)
-        engine_hand_over(&node->engine, transfer);
+        engine_hand_over(node->engine, transfer);
     else
-        engine_move_leader(&node->engine, transfer);
+        engine_move_leader(node->engine, transfer);
 }
 
 void node_hand_over(struct node *node, struct node_transfer *transfer)
 {
     node->shuts_down = true;
-    engine_hand_over(&node->engine, transfer);
+    engine_hand_over(node->engine, transfer);
 }
 
 void node_run(struct node *node, struct loop_task *task)
 {
-    engine_run(&node->engine, task);
+    engine_run(node->engine, task);
 }
 
 void node_work(struct node *node, struct node_work *work)
 {
-    engine_work(&node->engine, work);
+    engine_work(node->engine, work);
 }
 
 /* ---- members, leases ---- */
@@ -158,16 +156,16 @@ void node_lease_info(struct node *node, struct node_lease_query *query)
 
 struct node_status node_status(const struct node *node)
 {
-    const struct engine_status *status = &node->engine.status;
+    struct engine_progress raft = engine_published(node->engine);
 
     return (struct node_status){
         .cluster_id = node->domain.cluster_id,
         .member_id = node->domain.member_id,
-        .leader = atomic_load(&status->leader),
-        .raft_term = atomic_load(&status->term),
-        .raft_index = atomic_load(&status->commit),
-        .applied_index = atomic_load(&status->applied),
-        .is_leader = atomic_load(&status->is_leader),
+        .leader = raft.leader,
+        .raft_term = raft.term,
+        .raft_index = raft.commit,
+        .applied_index = raft.applied,
+        .is_leader = raft.is_leader,
         .is_learner = atomic_load(&node->members.is_learner),
         .is_ready = atomic_load(&node->maintenance.published),
         .quota_bytes = node->domain.quota_bytes,
@@ -179,8 +177,7 @@ struct apply_header node_header(const struct node *node)
     return (struct apply_header){
         .cluster_id = node->domain.cluster_id,
         .member_id = node->domain.member_id,
-        .raft_term = atomic_load_explicit(&node->engine.status.term,
-                                          memory_order_relaxed),
+        .raft_term = engine_published_term(node->engine),
     };
 }
 
@@ -196,8 +193,7 @@ const char *node_refusal(const struct node *node)
 
 enum node_stage node_startup_stage(const struct node *node)
 {
-    return atomic_load_explicit(&node->engine.status.stage,
-                                memory_order_acquire);
+    return engine_stage(node->engine);
 }
 
 bool node_has_caught_up(const struct node *node)
@@ -230,14 +226,12 @@ bool node_is_rejoining(const struct node *node)
 
 bool node_has_leader(const struct node *node)
 {
-    return atomic_load_explicit(&node->engine.status.leader,
-                                memory_order_acquire) != RAFT_NONE;
+    return engine_published_leader(node->engine) != RAFT_NONE;
 }
 
 bool node_is_failing_over(const struct node *node)
 {
-    return clock_mono_ns() <
-           atomic_load(&node->engine.status.expects_leader_until_ns);
+    return engine_is_failing_over(node->engine);
 }
 
 bool node_within_quota(const struct node *node, uint64_t cost)

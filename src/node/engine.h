@@ -53,8 +53,12 @@
  *    configuration change is applied only after a commit index that covers it
  *    is synced.
  *
- * This header has the shared state, startup and shutdown. It includes one for each job:
+ * struct engine is private (engine/internal.h). This header has startup and shutdown.
+ * It includes one header for each other job:
  *
+ *   engine/state.h        Raft's state and the applied index, for the loop
+ *   engine/status.h       the copy of that state that any thread may read
+ *   engine/wal_access.h   opening the WAL, and writing to it outside Raft
  *   engine/hooks.h        callbacks into the rest of the member
  *   engine/requests.h     proposals and their responses
  *   engine/reads.h        read barriers
@@ -64,19 +68,19 @@
 #ifndef CHORAD_NODE_ENGINE_H
 #define CHORAD_NODE_ENGINE_H
 
-#include "chorad/base/metrics.h"
 #include "node/engine/hooks.h"
 #include "node/engine/leadership.h"
 #include "node/engine/reads.h"
 #include "node/engine/replication.h"
 #include "node/engine/requests.h"
+#include "node/engine/state.h"
+#include "node/engine/status.h"
+#include "node/engine/wal_access.h"
 #include "node/engine/work.h"
 #include "node/health.h"
 #include <uv.h>
 
 struct engine_config {
-    uint64_t member_id;
-    uint64_t min_campaign_term; /* as in struct raft_init */
     uint64_t heartbeat_ms;
     uint64_t election_ms;
     uint64_t leader_priority;
@@ -87,115 +91,24 @@ struct engine_config {
     bool priority_requests;
 };
 
-/* A copy of Raft's state that other threads may read. */
-struct engine_status {
-    _Atomic uint64_t leader;
-    _Atomic uint64_t term;
-    _Atomic uint64_t commit;
-    _Atomic uint64_t applied;
-    _Atomic uint64_t quorum_backlog_bytes;
-    _Atomic uint64_t expects_leader_until_ns; /* see fast_failover.c */
-    atomic_bool is_leader;
-    atomic_bool is_sole_voter;   /* as of the last tick */
-    atomic_bool has_lost_leader; /* see struct health_facts */
-    /* For half the request timeout. See stall.c. */
-    atomic_bool disk_is_stalled;
-    atomic_bool commit_is_stalled;
-    _Atomic enum node_availability availability;
-    _Atomic enum node_outage outage;
-    _Atomic enum node_stage stage;
-};
-
-struct engine_metrics {
-    struct metric *leader_changes;
-    struct metric *failed;
-    struct metric *read_failed;
-    struct metric *read_slow;
-    struct metric *disk_stall;
-    struct metric *recent_sync;
-};
-
-struct engine {
-    struct engine_config config;
-    const struct engine_hooks *hooks;
-    void *arg;
-
-    uv_loop_t *loop;
-    pthread_t thread; /* of the loop */
-    uv_timer_t tick;
-    struct wake wake;
-    struct queue tasks;     /* loop_task.node; from any thread */
-    struct queue_node *due; /* dequeued tasks that run next */
-    unsigned holds;         /* private to work.c; see engine_hold */
-    struct work_queue work_queues[NODE_QUEUES];
-    atomic_bool stop_works; /* long jobs should stop early */
-    void (*ended)(void *arg);
-    int handles; /* open ones, while closing */
-
-    struct raft *raft;
-    struct wal *wal;
-    struct wal_writer *writer;
-    struct arena scratch; /* for decoding an entry during validation */
-
-    bool stopping;
-    bool detached; /* the transport is closed; the engine is about to close */
-    bool pumping;
-    bool applying;    /* the entry after `applied` is half applied */
-    bool apply_waits; /* the `may_apply` hook has refused that entry */
-    /* A snapshot from the leader is replacing the state; nothing is applied
-     * from its append until it is installed. */
-    bool replacing;
-    /* The store is unusable and the process is about to restart. Raft still runs, so
-     * that leadership can be handed over, but nothing is applied any more. */
-    bool halted;
-    bool defers_self_election;
-    atomic_bool failed;
-    bool failed_during_change; /* see check_may_change in pump.c */
-    _Atomic uint64_t next_id;
-
-    /* Raft's state as last reported, and the last applied entry. */
-    uint64_t term;
-    uint64_t leader; /* RAFT_NONE: not known */
-    enum raft_role role;
-    uint64_t applied;
-    uint64_t applied_term;
-    /* Committed entries have been waiting or applied without a break since then;
-     * 0 if there are none. */
-    uint64_t apply_since_ns;
-    struct raft_conf_state conf;
-
-    struct appends appends;
-    struct sync_gate sync_gate;
-    struct proposals proposals;
-    struct intake intake;
-    struct deferred_list deferred;
-    struct reads reads;
-    struct freshness freshness;
-    struct availability availability;
-    struct first_barrier first_barrier;
-    struct startup_replay replay;
-    struct leadership leadership;
-    struct stall stall;
-    struct follower_report reports[RAFT_CONF_CHANGES_MAX];
-    struct transferees transferees;
-    struct leader_priority priority;
-    struct fast_failover fast_failover;
-    struct engine_status status;
-    struct engine_metrics metrics;
-};
-
 /* ---- engine.c: startup and shutdown ---- */
 
+/* Copies `config`. Free the result with engine_free, after engine_init has been called. */
+struct engine *engine_new(const struct engine_config *config);
 /* Initializes the queues and the eventfd. Call it before the WAL or Raft is
  * opened. */
 int engine_init(struct engine *engine, uv_loop_t *loop,
                 const struct engine_hooks *hooks, void *arg,
                 struct errmsg *msg);
-/* Creates Raft from the WAL's contents. `engine->conf` must be the
- * configuration at `applied`. */
+/* Sets this member's id, and the configuration at the store's applied index. Takes
+ * ownership of `conf`. Call it once, before engine_open_raft. */
+void engine_set_membership(struct engine *engine, uint64_t member_id,
+                           struct raft_conf_state conf);
+/* Creates Raft from the WAL's contents. The store ends at `applied`. `min_campaign_term`
+ * is as in struct raft_init. */
 int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
                      uint64_t applied, uint64_t applied_term,
-                     struct errmsg *msg);
+                     uint64_t min_campaign_term, struct errmsg *msg);
 /* Starts the engine on the loop. The first tick is one heartbeat interval later. */
 void engine_start(struct engine *engine);
 /* Stops the ticks. Pending and new requests and barriers fail with ERR_STOPPED. */
@@ -214,19 +127,23 @@ void engine_free(struct engine *engine);
 /* Reports an unrecoverable error. The first call logs it and calls the `fatal`
  * hook. Any thread. */
 void engine_fail(struct engine *engine, const char *what, const char *why);
+/* Stops applying entries for good, because the store is unusable and the process is about
+ * to restart. Raft still runs, so that leadership can be handed over. */
+void engine_halt(struct engine *engine);
+bool engine_is_halted(const struct engine *engine);
+/* Returns whether engine_fail has been called. Any thread. */
+bool engine_has_failed(const struct engine *engine);
+/* Returns whether engine_stop has been called. */
+bool engine_is_stopping(const struct engine *engine);
 /* Returns whether the engine is stopping or has failed. No new work may start
  * then. */
-static inline bool engine_ends(const struct engine *engine)
-{
-    return engine->stopping || engine->failed;
-}
+bool engine_ends(const struct engine *engine);
 
 /* Returns a new id, made of the low 16 bits of the member id, the startup time
  * and a counter. Ids are unique across restarts (see start_ids), and among
  * members whose ids differ in those bits. Any thread. */
 uint64_t engine_next_id(struct engine *engine);
-/* Returns whether this member is the only voter. Main loop only. */
-bool engine_is_sole_voter(const struct engine *engine);
+uint64_t engine_heartbeat_ms(const struct engine *engine);
 uint64_t engine_election_ns(const struct engine *engine);
 unsigned engine_election_ticks(const struct engine *engine);
 /* Returns the request timeout: 5 s plus two election timeouts. */

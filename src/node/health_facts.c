@@ -12,26 +12,21 @@ void node_check_listener(struct node *node)
  * effect at once. */
 struct node_health node_health(const struct node *node)
 {
-    const struct engine_status *status = &node->engine.status;
     /* The stage is read first, so that the other facts are at least as recent
      * as the stage. */
     enum node_stage stage = node_startup_stage(node);
-
-    return health_decide(&(struct health_facts){
+    struct health_facts facts = {
         .refusal = node_refusal(node),
         .listener_mismatch = atomic_load(&node->listener_mismatch),
         .stage = stage,
-        .availability = atomic_load(&status->availability),
-        .outage = atomic_load(&status->outage),
         .has_caught_up = node_has_caught_up(node),
         .is_published = atomic_load(&node->maintenance.published),
-        .is_sole_voter = atomic_load(&status->is_sole_voter),
         .has_leader = node_has_leader(node),
-        .has_lost_leader = atomic_load(&status->has_lost_leader),
-        .writes_are_stalled = atomic_load(&status->disk_is_stalled) ||
-                              atomic_load(&status->commit_is_stalled),
         .redirects_clients = node->config.redirect_clients,
-    });
+    };
+
+    engine_add_health_facts(node->engine, &facts);
+    return health_decide(&facts);
 }
 
 static double read_redirecting(void *arg)

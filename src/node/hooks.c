@@ -38,7 +38,7 @@ static void on_compacted(void *arg, int err)
     struct compacted *c = arg;
 
     c->err = err;
-    engine_run(&c->node->engine, &c->task);
+    engine_run(c->node->engine, &c->task);
 }
 
 static struct compacted *await_compaction(struct node *node,
@@ -59,7 +59,7 @@ static struct compacted *await_compaction(struct node *node,
 static bool apply_normal(struct node *node, const struct raft_entry *entry,
                          uint64_t now_ns)
 {
-    struct engine *engine = &node->engine;
+    struct engine *engine = node->engine;
     struct node_request *request = engine_waiting(engine, entry);
     struct compacted *c = await_compaction(node, request);
     struct query_remainder *rest = request != NULL ? request->rest : NULL;
@@ -73,13 +73,13 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
         .whole_bytes = rest != NULL ? rest->max : 0,
         .compacted = c != NULL ? on_compacted : NULL,
         .arg = c,
-        .slice = engine->stopping ? 0 : APPLY_SLICE_KEYS,
+        .slice = engine_is_stopping(engine) ? 0 : APPLY_SLICE_KEYS,
         .quorum_room_bytes = quota_quorum_room_bytes(&node->quota)};
     struct apply_result result = {0};
     int err;
 
     /* Responses carry the current term, not the term of the entry. */
-    apply_set_term(node->domain.apply, engine->term);
+    apply_set_term(node->domain.apply, engine_term(engine));
     err = apply_entry(node->domain.apply, &job, &result);
     if (err == ERR_AGAIN) {
         free(c);
@@ -87,7 +87,7 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
     }
     if (err < 0) {
         if (err == ERR_CORRUPT && damage_report(&node->damage, true))
-            engine->halted = true;
+            engine_halt(engine);
         else
             engine_fail(engine, "applying an entry", err_text(err));
         free(c);
@@ -159,7 +159,7 @@ static void hook_install(void *arg, const struct raft_snapshot *snapshot)
 {
     struct node *node = arg;
 
-    if (!node->engine.halted)
+    if (!engine_is_halted(node->engine))
         snapshotter_install(&node->snapshotter, snapshot);
 }
 
@@ -209,7 +209,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
     token_file_check(&node->token_file, now_ns);
     token_pulls_check(&node->token_pulls, now_ns);
     auditor_check(&node->auditor, now_ns);
-    if (node->engine.halted)
+    if (engine_is_halted(node->engine))
         return;
     standing_check(node->standing, atomic_load(&node->maintenance.published));
     if (atomic_load(&node->maintenance.published)) {
@@ -238,7 +238,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
     scrub_check(&node->scrub, node->snapshotter.index, now_ns);
     uploader_check(node->uploader, now_ns);
     loop_timer_part(TURN_LEASES);
-    if (node->engine.role == RAFT_LEADER)
+    if (engine_is_leader(node->engine))
         leases_check_expiry(&node->leases, now_ns);
     loop_timer_part(TURN_DUTIES);
 }
@@ -307,7 +307,7 @@ static void hook_flush(void *arg)
 {
     struct node *node = arg;
 
-    store_flush(node->domain.store, on_backlog_flushed, &node->engine);
+    store_flush(node->domain.store, on_backlog_flushed, node->engine);
 }
 
 static void hook_authorize(void *arg, struct node_request *request)
@@ -364,7 +364,7 @@ static void hook_store_failed(void *arg, int err, const char *why)
     if (err == ERR_CORRUPT && damage_report(&node->damage, true))
         log_error("the store is damaged", LOG_STR("error", why));
     else
-        engine_fail(&node->engine, "writing the store", why);
+        engine_fail(node->engine, "writing the store", why);
 }
 
 static void hook_corrupt(void *arg)
@@ -384,7 +384,7 @@ static int hook_await_wal(void *arg, struct errmsg *msg)
     /* A restart does not apply flushed entries again, so the file must have
      * their tokens and their auth revision first. */
     token_file_save(&node->token_file);
-    return engine_await_wal(&node->engine, msg);
+    return engine_await_wal(node->engine, msg);
 }
 
 const struct domain_hooks node_domain_hooks = {

@@ -47,7 +47,7 @@ struct node {
     struct node_config config;
 
     bool shuts_down; /* since node_hand_over */
-    struct engine engine;
+    struct engine *engine;
     struct domain domain;
     struct standing *standing;
     struct members members;

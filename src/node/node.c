@@ -9,7 +9,7 @@
 static void tie_parts(struct node *node)
 {
     const struct node_config *config = &node->config;
-    struct engine *engine = &node->engine;
+    struct engine *engine = node->engine;
     struct domain *domain = &node->domain;
     struct members *members = &node->members;
 
@@ -50,7 +50,7 @@ static void tie_parts(struct node *node)
 /* The same for the two highest parts, which use most of the others. */
 static void tie_top_parts(struct node *node)
 {
-    struct engine *engine = &node->engine;
+    struct engine *engine = node->engine;
     struct domain *domain = &node->domain;
     struct members *members = &node->members;
 
@@ -77,11 +77,9 @@ static void tie_top_parts(struct node *node)
                                        .snapshotter = &node->snapshotter};
 }
 
-static void set_engine_config(struct node *node)
+static struct engine *new_engine(const struct node_config *config)
 {
-    const struct node_config *config = &node->config;
-
-    node->engine.config = (struct engine_config){
+    return engine_new(&(struct engine_config){
         .heartbeat_ms = config->heartbeat_ms,
         .election_ms = config->election_ms,
         .leader_priority = config->leader_priority,
@@ -89,7 +87,7 @@ static void set_engine_config(struct node *node)
         .pre_vote = config->pre_vote,
         .election_tick_advance = config->election_tick_advance,
         .priority_requests = config->priority_requests,
-    };
+    });
 }
 
 static int open_parts(struct node *node, struct errmsg *msg)
@@ -108,7 +106,7 @@ static int open_parts(struct node *node, struct errmsg *msg)
         snapshotter_watch_etcd_return(&node->snapshotter,
                                       node->startup.wal_dir);
         domain_start(&node->domain);
-        err = wal_writer_start(&node->engine.writer, node->engine.wal, msg);
+        err = engine_start_wal_writer(node->engine, msg);
     }
     /* The transport is opened after the last step that can fail, because only a
      * running loop can close it. */
@@ -126,7 +124,7 @@ static int open_parts(struct node *node, struct errmsg *msg)
 static void close_parts(struct node *node)
 {
     uploader_close(node->uploader);
-    engine_shut(&node->engine);
+    engine_shut(node->engine);
     auditor_close(&node->auditor);
     snapshotter_shut(&node->snapshotter);
     token_file_save(&node->token_file);
@@ -144,7 +142,7 @@ static void free_node(struct node *node)
     token_pulls_close(&node->token_pulls);
     token_file_close(&node->token_file);
     standing_free(node->standing);
-    engine_free(&node->engine);
+    engine_free(node->engine);
     free(node);
 }
 
@@ -155,16 +153,16 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     int err;
 
     node->config = *config;
+    node->engine = new_engine(config);
     tie_parts(node);
     tie_top_parts(node);
-    set_engine_config(node);
     damage_init(&node->damage);
     token_pulls_init(&node->token_pulls, &node->members.remote);
-    token_file_init(&node->token_file, &node->engine);
+    token_file_init(&node->token_file, node->engine);
     /* The domain takes ownership of the auth tokens before anything can fail,
      * so that a failed startup also closes them. */
     domain_init(&node->domain, &node->config, &node_domain_hooks, node);
-    err = engine_init(&node->engine, loop, &node_engine_hooks, node, msg);
+    err = engine_init(node->engine, loop, &node_engine_hooks, node, msg);
     if (err == 0)
         err = open_parts(node, msg);
     if (err < 0) {
@@ -181,7 +179,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     leases_open(&node->leases);
     token_file_open(&node->token_file, &node->domain);
     node_health_metrics_open(node);
-    engine_start(&node->engine);
+    engine_start(node->engine);
     members_changed(&node->members);
     node_check_listener(node);
     /* Proposes this member's name and client URLs. Once that entry is applied,
@@ -193,7 +191,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
 
 void node_stop(struct node *node)
 {
-    engine_stop(&node->engine);
+    engine_stop(node->engine);
     uploader_stop(node->uploader);
     /* Demoting the lessor ends the renewals that wait for a lease's
      * revocation. */
@@ -221,7 +219,7 @@ static void on_works_ended(void *arg)
 
     node_health_metrics_close(node);
     close_parts(node);
-    engine_close_handles(&node->engine, on_handles_closed);
+    engine_close_handles(node->engine, on_handles_closed);
 }
 
 static void on_peers_closed(void *arg)
@@ -233,12 +231,12 @@ static void on_peers_closed(void *arg)
     /* Complete a half-applied entry, because workers that wait for a flush need
      * its store_mark. */
     apply_finish(node->domain.apply);
-    engine_detach(&node->engine, on_works_ended);
+    engine_detach(node->engine, on_works_ended);
 }
 
 void node_close(struct node *node, void (*closed)(void *arg), void *arg)
 {
-    CHECK(node->engine.stopping);
+    CHECK(engine_is_stopping(node->engine));
     node->closed = closed;
     node->closed_arg = arg;
     peers_close(node->members.remote.peers, on_peers_closed, node);

@@ -272,9 +272,10 @@ const char *run_unconverged(void)
     struct life *leader = member_leader();
 
     if (leader == NULL ||
-        leader->node->engine.applied_term != leader->node->engine.term ||
+        engine_applied_term(leader->node->engine) !=
+            engine_term(leader->node->engine) ||
         (!rules_have_ended() &&
-         leader->node->engine.applied < rules_committed()))
+         engine_applied(leader->node->engine) < rules_committed()))
         return "there is no leader that has caught up";
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         const struct member *m = member_at(i);
@@ -283,7 +284,8 @@ const char *run_unconverged(void)
             (takes_part(m) && node_refusal(m->life->node) == NULL &&
              !damage_is_found(&m->life->node->damage) &&
              !standing_identity(m->life->node->standing)->wal_unchecked &&
-             m->life->node->engine.applied == leader->node->engine.applied))
+             engine_applied(m->life->node->engine) ==
+                 engine_applied(leader->node->engine)))
             continue;
         (void)snprintf(text, sizeof(text), "%u has not caught up", i);
         return text;
@@ -315,7 +317,7 @@ static size_t count_voters(void)
 {
     const struct life *leader = member_leader();
 
-    return leader != NULL ? leader->node->engine.conf.voters.count : 0;
+    return leader != NULL ? engine_voter_count(leader->node->engine) : 0;
 }
 
 void run_await(const char *(*missing)(void))
@@ -412,7 +414,8 @@ void run_compare_members(void)
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         const struct member *m = member_at(i);
         if (!takes_part(m) || !must_converge(m, leader) ||
-            m->life->node->engine.applied < leader->node->engine.applied)
+            engine_applied(m->life->node->engine) <
+                engine_applied(leader->node->engine))
             continue;
         struct hashing at_member = hash_of(m->life, rev);
         struct mvcc_hash got = at_member.hash;

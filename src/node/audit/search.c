@@ -83,13 +83,13 @@ static void check_own_search(struct auditor *auditor, struct own_search *own,
 
     if (auditor->log == NULL) {
         error = "it runs without --audit-log";
-    } else if (engine->stopping) {
+    } else if (engine_is_stopping(engine)) {
         error = "it is stopping";
     } else if (own->search != NULL) {
         found = audit_search_result(auditor->log, own->search);
         if (now_ns > own->began_ns + AUDIT_SEARCH_NS)
             error = "the disk of its audit log is too slow or does not respond";
-    } else if (engine->applied >= own->asked->index ||
+    } else if (engine_applied(engine) >= own->asked->index ||
                now_ns > own->began_ns + AUDIT_CATCH_UP_NS) {
         own->search = audit_search_start(auditor->log, own->asked->query,
                                          own->asked->timeline);
@@ -197,7 +197,7 @@ static void pack_peer_query(const struct auditor *auditor,
     identity_format(standing_identity(members->standing), &identity);
     asked.query = &copy;
     asked.timeline = standing_identity(members->standing)->history;
-    asked.index = members->engine->applied;
+    asked.index = engine_applied(members->engine);
     asked.identity = (ProtobufCBinaryData){identity.len, identity.data};
     codec_pack(out, &asked.base);
     buf_close(&identity);

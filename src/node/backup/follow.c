@@ -24,7 +24,7 @@ static void adopt_leader_status(struct uploader *u,
     if (!status->has_backup && !u->leader_takes_none)
         log_warn("no backups are taken: the leader runs etcd or an older "
                  "chorad, or has no --backup-url",
-                 LOG_HEX("leader-id", u->engine->leader),
+                 LOG_HEX("leader-id", engine_leader(u->engine)),
                  LOG_STR("remedy", "run `etcdctl move-leader`, or set "
                                    "--backup-url on every member"));
     u->leader_takes_none = !status->has_backup;
@@ -76,7 +76,7 @@ static bool on_backup_poll_response(struct forward *forward, unsigned code,
     bool decoded = code == 200 && member_status_decode(body, &status) == 0;
 
     /* etcd has no status path and responds with 404. */
-    if (u->engine->role != RAFT_LEADER && (decoded || code == 404))
+    if (!engine_is_leader(u->engine) && (decoded || code == 404))
         adopt_leader_status(u, &status);
     member_status_close(&status);
     end_backup_poll(forward, 0);
@@ -85,12 +85,12 @@ static bool on_backup_poll_response(struct forward *forward, unsigned code,
 
 static bool is_poll_due(const struct uploader *u, uint64_t now_ns)
 {
-    bool idle = u->engine->applied <= u->planner.progress.shipped;
+    bool idle = engine_applied(u->engine) <= u->planner.progress.shipped;
     bool unsettled = !u->planner.progress.restorable ||
                      u->polled_history != u->identity->history;
     uint64_t waited_ns = now_ns - u->polled_ns;
 
-    return u->engine->leader != u->polled_leader ||
+    return engine_leader(u->engine) != u->polled_leader ||
            (unsettled && !u->leader_takes_none &&
             waited_ns >= UNSETTLED_POLL_NS) ||
            waited_ns / (idle ? IDLE_INTERVALS : 1) >=
@@ -99,7 +99,7 @@ static bool is_poll_due(const struct uploader *u, uint64_t now_ns)
 
 void uploader_follow(struct uploader *u, uint64_t now_ns)
 {
-    uint64_t leader = u->engine->leader;
+    uint64_t leader = engine_leader(u->engine);
     struct forward *forward;
 
     if (u->polling || leader == RAFT_NONE || !is_poll_due(u, now_ns))

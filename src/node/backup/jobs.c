@@ -24,11 +24,11 @@ struct planner_view uploader_view(const struct uploader *u, uint64_t now_ns)
     return (struct planner_view){
         .now_ns = now_ns,
         .now_ms = clock_wall_ns() / NS_PER_MS,
-        .leads = engine->role == RAFT_LEADER && !engine_ends(engine) &&
-                 engine->applied_term == engine->term && history != 0,
-        .term = engine->term,
+        .leads = engine_is_caught_up_leader(engine) && !engine_ends(engine) &&
+                 history != 0,
+        .term = engine_term(engine),
         .history = history,
-        .applied = engine->applied,
+        .applied = engine_applied(engine),
         .db_bytes = store_size(u->members->domain->store).in_use,
     };
 }
@@ -60,7 +60,7 @@ void uploader_report_failure(struct uploader *u, struct errmsg *error,
     u->error_logged_ns = now_ns;
     log_warn("backup failed; retrying", LOG_STR("error", why->text),
              LOG_U64("shipped-index", u->planner.progress.shipped),
-             LOG_U64("applied-index", u->engine->applied));
+             LOG_U64("applied-index", engine_applied(u->engine)));
 }
 
 /* ---- confirming the leadership ---- */
@@ -151,7 +151,7 @@ void uploader_count_gap(struct uploader *u, const char *reason)
     log_error("the backup has a gap, and continues with a new base",
               LOG_STR("reason", reason),
               LOG_U64("shipped-index", u->planner.progress.shipped),
-              LOG_U64("applied-index", u->engine->applied));
+              LOG_U64("applied-index", engine_applied(u->engine)));
 }
 
 static int run_log_job(struct engine_thread *thread, struct errmsg *msg)
@@ -251,7 +251,8 @@ static void start_log_job(struct uploader *u, const struct planner_view *view)
     if (job->history != u->planner.history)
         job->confirmed_from = 0;
     job->history = u->planner.history;
-    job->commit = (struct wal_position){view->applied, u->engine->applied_term};
+    job->commit =
+        (struct wal_position){view->applied, engine_applied_term(u->engine)};
     job->marks.len = 0;
     buf_append(&job->marks, u->marks.items,
                u->marks.count * sizeof(u->marks.items[0]));
@@ -278,10 +279,12 @@ void uploader_run_jobs(struct uploader *u, uint64_t now_ns)
     /* After a pause of the process, another member may lead. The role therefore
      * counts only once a read barrier has confirmed it, or if this is the only
      * member. */
-    if (u->engine->reads.alone || (view.leads && engine_is_fresh(u->engine)))
+    if (engine_leads_alone(u->engine) ||
+        (view.leads && engine_is_fresh(u->engine)))
         atomic_store(&u->log.led_ns, now_ns);
     uploader_run_base_job(u, &view);
-    if (!u->log.thread.running && !u->confirming && !u->engine->failed)
+    if (!u->log.thread.running && !u->confirming &&
+        !engine_has_failed(u->engine))
         start_log_job(u, &view);
     if (!u->log.thread.running &&
         (u->log.entries.len < BUFFERS_KEPT_BYTES_MIN ||

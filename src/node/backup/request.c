@@ -30,7 +30,7 @@ static bool put_leader_response(struct members *members,
     Chorad__BackupResponse response = CHORAD__BACKUP_RESPONSE__INIT;
 
     response.history = standing_identity(members->standing)->history;
-    if (members->engine->role != RAFT_LEADER || response.history == 0)
+    if (!engine_is_leader(members->engine) || response.history == 0)
         return false;
     response.time = clock_wall_ns() / NS_PER_MS;
     if (uploader != NULL) {
@@ -122,7 +122,7 @@ void backup_request_send(struct members *members, struct uploader *uploader,
     Chorad__BackupResponse own = CHORAD__BACKUP_RESPONSE__INIT;
     uint8_t wanted[WANTED_SIZE];
 
-    own.index = members->engine->applied;
+    own.index = engine_applied(members->engine);
     own.revision = mvcc_revision(members->domain->mvcc);
     codec_pack(request->response, &own.base);
     request->members = members;

@@ -55,13 +55,15 @@ static uint64_t backup_lag_entries(const struct uploader *u)
 {
     uint64_t shipped = u->planner.progress.shipped;
 
-    return u->engine->applied > shipped ? u->engine->applied - shipped : 0;
+    return engine_applied(u->engine) > shipped
+               ? engine_applied(u->engine) - shipped
+               : 0;
 }
 
 /* Returns "" if there is no error. Only the leader reports one. */
 static const char *backup_error_of(const struct uploader *u, uint64_t now_ns)
 {
-    if (u->engine->role != RAFT_LEADER)
+    if (!engine_is_leader(u->engine))
         return "";
     if (u->log_error.text[0] != '\0')
         return u->log_error.text;
@@ -76,9 +78,9 @@ static const char *backup_state_of(const struct uploader *u, uint64_t now_ns)
 {
     const struct planner_view view = uploader_view(u, now_ns);
 
-    if (u->engine->leader == RAFT_NONE)
+    if (!engine_has_leader(u->engine))
         return "no-leader";
-    if (u->engine->role == RAFT_LEADER) {
+    if (engine_is_leader(u->engine)) {
         if (backup_error_of(u, now_ns)[0] != '\0')
             return "failing";
         return planner_is_restorable(&u->planner, &view) ? "ok" : "needs-base";

@@ -114,7 +114,7 @@ int uploader_open(struct uploader **out, struct members *members,
  * because a new leader compares the newest segment with its WAL. */
 static void hold_unshipped(struct uploader *u)
 {
-    wal_hold(u->engine->wal, u->planner.progress.shipped,
+    wal_hold(engine_wal(u->engine), u->planner.progress.shipped,
              u->settings.config->max_wal_bytes);
 }
 
@@ -129,7 +129,7 @@ void uploader_start(struct uploader *u, const char *wal_dir)
 void uploader_note_applied(struct uploader *u)
 {
     if (u != NULL)
-        marks_add(&u->marks, (struct backup_mark){u->engine->applied,
+        marks_add(&u->marks, (struct backup_mark){engine_applied(u->engine),
                                                   (uint64_t)mvcc_revision(
                                                       u->members->domain->mvcc),
                                                   clock_wall_ns() / NS_PER_MS});
@@ -137,7 +137,8 @@ void uploader_note_applied(struct uploader *u)
 
 bool uploader_wal_lacks_entries(const struct uploader *u)
 {
-    return wal_purged_before(u->engine->wal) > u->planner.progress.shipped + 1;
+    return wal_purged_before(engine_wal(u->engine)) >
+           u->planner.progress.shipped + 1;
 }
 
 void uploader_check(struct uploader *u, uint64_t now_ns)
@@ -150,7 +151,7 @@ void uploader_check(struct uploader *u, uint64_t now_ns)
      * snapshot. */
     uploader_note_applied(u);
     shipped = u->planner.progress.shipped;
-    if (u->engine->role != RAFT_LEADER)
+    if (!engine_is_leader(u->engine))
         uploader_follow(u, now_ns);
     else if (shipped != 0 &&
              (u->planner.joined || u->log_error.text[0] != '\0') &&
@@ -184,7 +185,7 @@ void uploader_request_base(struct uploader *u, uint64_t index,
                            uint64_t replaced_ms)
 {
     /* An index that no base can reach would cause one base after another. */
-    if (u != NULL && index <= u->engine->applied)
+    if (u != NULL && index <= engine_applied(u->engine))
         planner_request_base(&u->planner, index, replaced_ms);
 }
 
@@ -217,7 +218,7 @@ static void on_flush_deadline(uv_timer_t *timer)
 
     log_warn("shutting down before all entries are in the backup",
              LOG_U64("shipped-index", u->planner.progress.shipped),
-             LOG_U64("applied-index", u->engine->applied));
+             LOG_U64("applied-index", engine_applied(u->engine)));
     objstore_cancel(u->log.objstore);
 }
 
@@ -225,7 +226,7 @@ void uploader_stop(struct uploader *u)
 {
     if (u == NULL)
         return;
-    CHECK(uv_timer_init(u->engine->loop, &u->stop_timer) == 0);
+    CHECK(uv_timer_init(engine_loop(u->engine), &u->stop_timer) == 0);
     u->stop_timer.data = u;
     CHECK(uv_timer_start(&u->stop_timer, on_flush_deadline, FLUSH_MS, 0) == 0);
     engine_hold(u->engine);

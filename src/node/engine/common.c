@@ -22,20 +22,43 @@ void engine_fail(struct engine *engine, const char *what, const char *why)
     engine->hooks->fatal(engine->arg, why);
 }
 
+void engine_halt(struct engine *engine)
+{
+    engine->halted = true;
+}
+
+bool engine_is_halted(const struct engine *engine)
+{
+    return engine->halted;
+}
+
+bool engine_has_failed(const struct engine *engine)
+{
+    return engine->failed;
+}
+
+bool engine_is_stopping(const struct engine *engine)
+{
+    return engine->stopping;
+}
+
+bool engine_ends(const struct engine *engine)
+{
+    return engine->stopping || engine->failed;
+}
+
 uint64_t engine_next_id(struct engine *engine)
 {
     uint64_t id =
         atomic_fetch_add_explicit(&engine->next_id, 1, memory_order_relaxed);
     uint64_t low = (UINT64_C(1) << 48) - 1;
 
-    return engine->config.member_id << 48 | (id & low);
+    return engine->member_id << 48 | (id & low);
 }
 
-bool engine_is_sole_voter(const struct engine *engine)
+uint64_t engine_heartbeat_ms(const struct engine *engine)
 {
-    const struct raft_ids *voters = &engine->conf.voters;
-
-    return voters->count == 1 && voters->ids[0] == engine->config.member_id;
+    return engine->config.heartbeat_ms;
 }
 
 uint64_t engine_election_ns(const struct engine *engine)
@@ -59,6 +82,16 @@ uint64_t engine_timeout_ns(const struct engine *engine)
 }
 
 /* ---- tasks ---- */
+
+uv_loop_t *engine_loop(const struct engine *engine)
+{
+    return engine->loop;
+}
+
+bool engine_is_on_loop(const struct engine *engine)
+{
+    return pthread_equal(pthread_self(), engine->thread) != 0;
+}
 
 void engine_run(struct engine *engine, struct loop_task *task)
 {

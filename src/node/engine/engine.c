@@ -7,6 +7,7 @@
 #include "chorad/base/loop_timer.h"
 #include "chorad/base/units.h"
 #include "chorad/write_limits.h"
+#include <stdlib.h>
 #include <string.h>
 
 /* The limit on the entries in one append message (source: etcd's maxSizePerMsg). */
@@ -48,6 +49,14 @@ static void engine_turn(void *arg)
         wake_again(&engine->wake);
 }
 
+struct engine *engine_new(const struct engine_config *config)
+{
+    struct engine *engine = mem_zalloc(sizeof(*engine));
+
+    engine->config = *config;
+    return engine;
+}
+
 int engine_init(struct engine *engine, uv_loop_t *loop,
                 const struct engine_hooks *hooks, void *arg, struct errmsg *msg)
 {
@@ -66,6 +75,14 @@ int engine_init(struct engine *engine, uv_loop_t *loop,
     waiting_init(&engine->proposals.waiting);
     sync_gate_init(&engine->sync_gate);
     return wake_open(&engine->wake, engine_turn, engine, msg);
+}
+
+void engine_set_membership(struct engine *engine, uint64_t member_id,
+                           struct raft_conf_state conf)
+{
+    CHECK(engine->raft == NULL);
+    engine->member_id = member_id;
+    engine->conf = conf;
 }
 
 static void log_raft_line(void *arg, enum raft_log_level level,
@@ -87,7 +104,7 @@ static void set_raft_config(const struct engine *engine,
                             struct raft_config *config)
 {
     raft_config_init(config);
-    config->id = engine->config.member_id;
+    config->id = engine->member_id;
     config->election_tick = engine_election_ticks(engine);
     config->pre_vote = engine->config.pre_vote;
     config->max_size_per_msg = MESSAGE_BYTES;
@@ -103,7 +120,7 @@ static void set_raft_config(const struct engine *engine,
 
 int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
                      uint64_t applied, uint64_t applied_term,
-                     struct errmsg *msg)
+                     uint64_t min_campaign_term, struct errmsg *msg)
 {
     struct raft_config config;
     struct raft_snapshot *snapshot = NULL;
@@ -115,7 +132,7 @@ int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
         .conf_state = &engine->conf,
         .entries = contents->entries,
         .entry_count = contents->entry_count,
-        .min_campaign_term = engine->config.min_campaign_term,
+        .min_campaign_term = min_campaign_term,
     };
     int err;
 
@@ -196,7 +213,7 @@ static void start_ids(struct engine *engine)
 {
     uint64_t ms = clock_wall_ns() / NS_PER_MS;
 
-    atomic_store(&engine->next_id, engine->config.member_id << 48 |
+    atomic_store(&engine->next_id, engine->member_id << 48 |
                                        (ms & ((UINT64_C(1) << 40) - 1)) << 8 |
                                        (random_u64() & 0xff));
 }
@@ -305,7 +322,7 @@ void engine_close_handles(struct engine *engine, void (*ended)(void *arg))
     }
 }
 
-void engine_free(struct engine *engine)
+void engine_close(struct engine *engine)
 {
     arena_close(&engine->scratch);
     waiting_close(&engine->proposals.waiting);
@@ -315,4 +332,10 @@ void engine_free(struct engine *engine)
     queue_close(&engine->tasks);
     queue_close(&engine->appends.done);
     wake_close(&engine->wake);
+}
+
+void engine_free(struct engine *engine)
+{
+    engine_close(engine);
+    free(engine);
 }

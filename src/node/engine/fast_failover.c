@@ -26,8 +26,7 @@ static uint64_t first_turn_ms(const struct engine *engine, uint64_t died)
     uint64_t before = 0;
 
     for (size_t i = 0; i < voters->count; i++)
-        before +=
-            voters->ids[i] != died && voters->ids[i] < engine->config.member_id;
+        before += voters->ids[i] != died && voters->ids[i] < engine->member_id;
     return engine->config.heartbeat_ms / 20 + before * turn_ms(engine);
 }
 
@@ -68,7 +67,7 @@ void engine_died(struct engine *engine, uint64_t id)
         return;
     log_info("leader process exited; skipping the election timeout",
              LOG_HEX("leader-id", id),
-             LOG_HEX("local-member-id", engine->config.member_id));
+             LOG_HEX("local-member-id", engine->member_id));
     /* The leader's watchers reconnect now, and `no leader` would end them for
      * good. An etcd follower keeps its leader for up to two election timeouts. */
     atomic_store(&engine->status.expects_leader_until_ns,
@@ -77,7 +76,7 @@ void engine_died(struct engine *engine, uint64_t id)
     s->term = engine->term;
     s->tries = 0;
     s->has_seen_exit = true;
-    if (raft_ids_has(&engine->conf.voters, engine->config.member_id))
+    if (raft_ids_has(&engine->conf.voters, engine->member_id))
         CHECK(uv_timer_start(&s->timer, on_turn_to_ask,
                              first_turn_ms(engine, id), 0) == 0);
     engine_pump(engine);

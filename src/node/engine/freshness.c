@@ -35,6 +35,16 @@ void engine_lose_freshness(struct engine *engine)
     engine->freshness.gaps++;
 }
 
+uint64_t engine_last_tick_ns(const struct engine *engine)
+{
+    return engine->freshness.last_tick_ns;
+}
+
+uint64_t engine_awake_since_ns(const struct engine *engine)
+{
+    return engine->freshness.awake_since_ns;
+}
+
 bool engine_is_fresh(const struct engine *engine)
 {
     /* A pause counts immediately, although only the next tick adds it to

@@ -1,13 +1,89 @@
-/* Declares the functions that only the engine's files call. */
+/* Defines struct engine, and declares the functions that only the engine's files call. */
 #ifndef CHORAD_NODE_ENGINE_INTERNAL_H
 #define CHORAD_NODE_ENGINE_INTERNAL_H
 
 #include "chorad/base/units.h"
 #include "node/engine.h"
+#include "parts.h"
 
 /* A follower with a slow disk stays current only while this many appends cover two of its
  * syncs. It is half of the transport's queue, because a commit message may follow each append. */
 #define INFLIGHT_MESSAGES 2048
+
+struct engine {
+    struct engine_config config;
+    uint64_t member_id;
+    const struct engine_hooks *hooks;
+    void *arg;
+
+    uv_loop_t *loop;
+    pthread_t thread; /* of the loop */
+    uv_timer_t tick;
+    struct wake wake;
+    struct queue tasks;     /* loop_task.node; from any thread */
+    struct queue_node *due; /* dequeued tasks that run next */
+    unsigned holds;         /* private to work.c; see engine_hold */
+    struct work_queue work_queues[NODE_QUEUES];
+    atomic_bool stop_works; /* long jobs should stop early */
+    void (*ended)(void *arg);
+    int handles; /* open ones, while closing */
+
+    struct raft *raft;
+    struct wal *wal;
+    struct wal_writer *writer;
+    struct arena scratch; /* for decoding an entry during validation */
+
+    bool stopping;
+    bool detached; /* the transport is closed; the engine is about to close */
+    bool pumping;
+    bool applying;    /* the entry after `applied` is half applied */
+    bool apply_waits; /* the `may_apply` hook has refused that entry */
+    /* A snapshot from the leader is replacing the state; nothing is applied
+     * from its append until it is installed. */
+    bool replacing;
+    /* The store is unusable and the process is about to restart. Raft still runs, so
+     * that leadership can be handed over, but nothing is applied any more. */
+    bool halted;
+    bool defers_self_election;
+    atomic_bool failed;
+    bool failed_during_change; /* see check_may_change in pump.c */
+    _Atomic uint64_t next_id;
+
+    /* Raft's state as last reported, and the last applied entry. */
+    uint64_t term;
+    uint64_t leader; /* RAFT_NONE: not known */
+    enum raft_role role;
+    uint64_t applied;
+    uint64_t applied_term;
+    /* Committed entries have been waiting or applied without a break since then;
+     * 0 if there are none. */
+    uint64_t apply_since_ns;
+    struct raft_conf_state conf;
+
+    struct appends appends;
+    struct sync_gate sync_gate;
+    struct proposals proposals;
+    struct intake intake;
+    struct deferred_list deferred;
+    struct reads reads;
+    struct freshness freshness;
+    struct availability availability;
+    struct first_barrier first_barrier;
+    struct startup_replay replay;
+    struct leadership leadership;
+    struct stall stall;
+    struct follower_report reports[RAFT_CONF_CHANGES_MAX];
+    struct transferees transferees;
+    struct leader_priority priority;
+    struct fast_failover fast_failover;
+    struct engine_status status;
+    struct engine_metrics metrics;
+};
+
+/* ---- engine.c ---- */
+
+/* Releases what engine_init has acquired, but not the struct itself. */
+void engine_close(struct engine *engine);
 
 /* ---- wake.c ---- */
 

@@ -78,3 +78,8 @@ void engine_propose_to_successor(struct engine *engine, enum request_kind kind,
     engine_propose_awaited(engine, &sent->own, kind, message,
                            on_successor_result);
 }
+
+void engine_authorize(struct engine *engine, struct internal_request *internal)
+{
+    engine->hooks->authorize(engine->arg, &internal->request);
+}

@@ -33,7 +33,7 @@ static void log_leader_as_etcd(const struct engine *engine, uint64_t before,
                        leader);
     (void)snprintf(text, sizeof(text),
                    "raft.node: %" PRIx64 " %s at term %" PRIu64,
-                   engine->config.member_id, change, engine->term);
+                   engine->member_id, change, engine->term);
     log_info(text);
 }
 
@@ -45,14 +45,14 @@ static void leader_changed(struct engine *engine, uint64_t leader, bool self)
     engine->leader = leader;
     if (leader == RAFT_NONE) {
         log_warn("lost leader", LOG_HEX("former-leader-id", before),
-                 LOG_HEX("local-member-id", engine->config.member_id));
+                 LOG_HEX("local-member-id", engine->member_id));
         return;
     }
     engine->fast_failover.has_seen_exit = false;
     engine_check_stage(engine, clock_mono_ns());
     metric_inc(engine->metrics.leader_changes);
     log_info("leader elected", LOG_HEX("leader-id", leader),
-             LOG_HEX("local-member-id", engine->config.member_id));
+             LOG_HEX("local-member-id", engine->member_id));
     /* Earlier proposals may have been lost with the previous leader. A new
      * leader records the time for timeout_error, and a follower passes a read
      * barrier before it proposes again. */
@@ -75,7 +75,7 @@ void engine_note_leader(struct engine *engine,
     engine->role = soft->role;
     if (leads && !led)
         log_info("this member became leader",
-                 LOG_HEX("member-id", engine->config.member_id),
+                 LOG_HEX("member-id", engine->member_id),
                  LOG_U64("term", engine->term));
     if (leads != led)
         engine->hooks->leads(engine->arg, leads);
@@ -107,7 +107,7 @@ static size_t count_since(const struct engine *engine,
         uint64_t id = ids->ids[i];
         uint64_t active_ns;
 
-        if (id == engine->config.member_id) {
+        if (id == engine->member_id) {
             connected++;
             continue;
         }
@@ -156,7 +156,7 @@ static void start_handing_over(struct engine *engine,
                                uint64_t timeout_ns)
 {
     log_info("leadership transfer starting",
-             LOG_HEX("local-member-id", engine->config.member_id),
+             LOG_HEX("local-member-id", engine->member_id),
              LOG_HEX("transferee-member-id", transfer->to));
     /* Raft reports no result for a transfer. engine_check_transfers completes
      * it when the new leader is known. */
@@ -170,7 +170,7 @@ static void start_handing_over(struct engine *engine,
 
 void engine_move_leader(struct engine *engine, struct node_transfer *transfer)
 {
-    if (engine->role == RAFT_LEADER && transfer->to == engine->config.member_id)
+    if (engine->role == RAFT_LEADER && transfer->to == engine->member_id)
         engine->priority.manual_term = engine->term;
     if (engine_ends(engine))
         finish_transfer(transfer, ERR_STOPPED);
@@ -178,7 +178,7 @@ void engine_move_leader(struct engine *engine, struct node_transfer *transfer)
         finish_transfer(transfer, ERR_NOT_LEADER);
     else if (!raft_ids_has(&engine->conf.voters, transfer->to))
         finish_transfer(transfer, ERR_BAD_TRANSFEREE);
-    else if (transfer->to == engine->config.member_id)
+    else if (transfer->to == engine->member_id)
         finish_transfer(transfer, 0);
     else
         start_handing_over(engine, transfer, true, engine_timeout_ns(engine));
@@ -234,7 +234,7 @@ void engine_check_transfers(struct engine *engine, uint64_t now_ns)
         ended = transfer->next;
         log_info(
             "leadership transfer finished",
-            LOG_HEX("local-member-id", engine->config.member_id),
+            LOG_HEX("local-member-id", engine->member_id),
             LOG_HEX("new-leader-member-id", engine->leader),
             LOG_STR("error", transfer->err < 0 ? err_text(transfer->err) : ""));
         transfer->done(transfer);
@@ -280,7 +280,7 @@ void engine_settle_ticks(struct engine *engine, uint64_t now_ns)
         return;
     l->ticks_settled = true;
     log_info("initialized peer connections; fast-forwarding election ticks",
-             LOG_HEX("local-member-id", engine->config.member_id),
+             LOG_HEX("local-member-id", engine->member_id),
              LOG_U64("forward-ticks", ticks - 2),
              LOG_U64("active-remote-members", reachable - 1));
     /* Leave two ticks, in which a heartbeat from an existing leader can arrive. */

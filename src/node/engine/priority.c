@@ -100,7 +100,7 @@ static void check_followers(struct engine *engine)
         return;
     log_info(
         "transferring leadership to a member with a higher --leader-priority",
-        LOG_HEX("local-member-id", engine->config.member_id),
+        LOG_HEX("local-member-id", engine->member_id),
         LOG_HEX("transferee-member-id", best));
     MARK_RARE("engine: leadership moves to a higher priority");
     engine_transfer(engine, best, false);

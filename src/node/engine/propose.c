@@ -66,7 +66,7 @@ static bool was_connected(const struct engine *engine, uint64_t since_ns)
     size_t n = engine->conf.voters.count + engine->conf.learners.count;
     uint64_t active_ns;
 
-    if (engine->leader == engine->config.member_id)
+    if (engine->leader == engine->member_id)
         return engine_connected_since(engine, since_ns, false) >= n / 2 + 1;
     active_ns = engine->hooks->active_since(engine->arg, engine->leader);
     return active_ns != 0 && active_ns < since_ns;

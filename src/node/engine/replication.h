@@ -4,11 +4,7 @@
 #ifndef CHORAD_NODE_ENGINE_REPLICATION_H
 #define CHORAD_NODE_ENGINE_REPLICATION_H
 
-#include "chorad/base/queue.h"
 #include "chorad/raft.h"
-#include "chorad/wal.h"
-#include <pthread.h>
-#include <stdatomic.h>
 
 struct engine;
 
@@ -63,39 +59,5 @@ const char *engine_refusal(struct engine *engine,
  * refused, and NULL if it is accepted, deferred or silently dropped. */
 const char *engine_receive(struct engine *engine,
                            const struct raft_message *message);
-
-/* ---- parts of struct engine ---- */
-
-/* replay.c and catch_up.c */
-struct startup_replay {
-    bool active;
-    struct wal_reread *reread; /* for the entries before Raft's log */
-    atomic_bool flushing;
-    struct raft_message
-        dropped; /* owns nothing; `from` is RAFT_NONE if unset */
-};
-
-/* pump.c: appends that Raft has issued and that have not returned to it yet. */
-struct appends {
-    struct queue done;   /* append.back; from the WAL writer */
-    struct append *last; /* the newest unfinished WAL job, or NULL */
-    struct append *idle; /* commit-only appends with no WAL job to wait for */
-    uint64_t submitted;  /* counts the WAL jobs */
-    uint64_t finished;
-    /* The append whose snapshot is being installed, or NULL. The metrics read it. */
-    struct append *_Atomic installed;
-    /* Written, and waiting in order for that install. */
-    struct append *behind_install;
-    struct append **behind_install_tail;
-};
-
-/* sync_gate.c: numbers of appends, as `submitted` counts them. */
-struct sync_gate {
-    _Atomic uint64_t needed; /* covers every applied entry */
-    pthread_mutex_t lock;
-    pthread_cond_t changed;
-    uint64_t synced;
-    bool failed;
-};
 
 #endif

@@ -69,7 +69,7 @@ void engine_update_backlog(struct engine *engine)
     for (size_t i = 0; i < members && i < RAFT_CONF_CHANGES_MAX; i++) {
         const struct raft_progress_status *p = &progress[i];
 
-        if (p->id != engine->config.member_id && raft_ids_has(voters, p->id) &&
+        if (p->id != engine->member_id && raft_ids_has(voters, p->id) &&
             p->match >= engine->priority.checked_commit &&
             engine_delay_is_below(engine, p->id, engine_stall_limit_ns(engine)))
             backlogs[n++] = engine_report_of(engine, p->id)->unflushed_bytes;

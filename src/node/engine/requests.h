@@ -4,11 +4,9 @@
 #ifndef CHORAD_NODE_ENGINE_REQUESTS_H
 #define CHORAD_NODE_ENGINE_REQUESTS_H
 
-#include "chorad/batching.h"
 #include "chorad/node_request.h"
 #include "chorad/raft.h"
 #include <protobuf-c/protobuf-c.h>
-#include <uv.h>
 
 struct engine;
 
@@ -60,6 +58,8 @@ struct internal_request {
     struct buf payload;
     uint64_t only_term; /* as for engine_propose_internal */
 };
+/* Gives the request root's permissions. Call it before engine_propose_awaited. */
+void engine_authorize(struct engine *engine, struct internal_request *internal);
 void engine_propose_awaited(struct engine *engine,
                             struct internal_request *internal,
                             enum request_kind kind,
@@ -68,50 +68,5 @@ void engine_propose_awaited(struct engine *engine,
 /* Frees the payload and the response, and returns the enclosing struct. Call it
  * in the `done` of engine_propose_awaited. */
 struct internal_request *internal_request_done(struct node_request *request);
-
-/* ---- parts of struct engine ---- */
-
-/* pending.c: requests by id, and in the order of their timeouts. */
-struct waiting {
-    struct map by_id;
-    atomic_size_t count; /* the metrics read it */
-    struct node_request *first;
-    struct node_request **last;
-};
-
-/* propose.c */
-struct proposals {
-    struct queue queue; /* node_request.node; from any thread */
-    /* Taken from `queue`, but not yet admitted, because entries wait to be applied. */
-    struct node_request *taken;
-    struct node_request **taken_tail;
-    struct node_request *held; /* not yet accepted by Raft */
-    struct node_request **held_tail;
-    struct waiting waiting; /* proposed, not applied yet */
-    /* Waiting requests from terms before this one can no longer commit; 0:
-     * there are none. */
-    uint64_t lost_before;
-    /* Only the end of a sync wakes the loop for new requests. */
-    atomic_bool sync_wakes_loop;
-};
-
-/* intake.c: a leader's pauses between batches of proposals. */
-struct intake {
-    struct batching policy;
-    uv_timer_t timer;
-    _Atomic uint64_t queued; /* in proposals.queue */
-    /* During a pause, the value of `queued` that wakes the loop; otherwise 0. */
-    _Atomic uint64_t wake_at;
-    uint64_t forwarded;  /* entries that were deferred in this pause */
-    uint64_t last_index; /* of the log, when the last pump began */
-    bool is_paused;
-    bool has_expired;
-};
-
-/* deferred.c: proposals from other members that cannot be accepted yet. */
-struct deferred_list {
-    struct deferred *first;
-    uint64_t bytes;
-};
 
 #endif

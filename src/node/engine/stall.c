@@ -143,7 +143,7 @@ static void hand_over(struct engine *engine)
         stall->full_since_ns != 0
             ? "store writes are stalled; giving up leadership. Check the disk"
             : "WAL writes are stalled; giving up leadership. Check the disk",
-        LOG_HEX("local-member-id", engine->config.member_id),
+        LOG_HEX("local-member-id", engine->member_id),
         LOG_HEX("transferee-member-id", to),
         LOG_NS("stalled-for", stall->stall_ns));
     MARK_RARE("engine: stalled leader hands over");

@@ -79,7 +79,7 @@ void engine_expect_leader(struct engine *engine,
         message->term > engine->term)
         engine->transferees.expected = message->from;
     if (message->type == RAFT_MSG_TIMEOUT_NOW && message->term >= engine->term)
-        engine->transferees.expected = engine->config.member_id;
+        engine->transferees.expected = engine->member_id;
 }
 
 static void count_leader_failure(struct engine *engine, uint64_t now_ns)
@@ -168,7 +168,7 @@ void engine_check_transferees(struct engine *engine, uint64_t now_ns)
          * stay open, but it does not dial a restarted member, which would then
          * appear to have a shortfall. */
         engine->transferees.dialed_by +=
-            voters->ids[i] == engine->config.member_id ||
+            voters->ids[i] == engine->member_id ||
             (voter->has_dialed && !is_silent(engine, voter->id, now_ns));
     }
     for (size_t i = 0; i < voters->count; i++) {
@@ -189,7 +189,7 @@ bool engine_quorum_needs(const struct engine *engine, uint64_t id)
     size_t others = 0;
 
     for (size_t i = 0; i < voters->count; i++)
-        others += voters->ids[i] == engine->config.member_id ||
+        others += voters->ids[i] == engine->member_id ||
                   (voters->ids[i] != id &&
                    !is_silent(engine, voters->ids[i],
                               engine->freshness.last_tick_ns));
@@ -288,7 +288,7 @@ uint64_t engine_choose_transferee(const struct engine *engine,
     for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++) {
         const struct raft_progress_status *p = &progress[i];
         uint64_t since_ns =
-            p->is_learner || p->id == engine->config.member_id ||
+            p->is_learner || p->id == engine->member_id ||
                     (qualifies != NULL && !qualifies(engine, p))
                 ? 0
                 : engine->hooks->active_since(engine->arg, p->id);

@@ -21,6 +21,16 @@ bool engine_is_held(const struct engine *engine)
     return engine->holds > 0;
 }
 
+bool engine_cancels_jobs(const struct engine *engine)
+{
+    return atomic_load(&engine->stop_works);
+}
+
+const atomic_bool *engine_cancel_flag(const struct engine *engine)
+{
+    return &engine->stop_works;
+}
+
 /* ---- libuv's pool ---- */
 
 /* libuv's pool has one queue for all its users, so work waits in the engine's

@@ -6,11 +6,16 @@
 #include "chorad/base/err.h"
 #include "chorad/node_request.h"
 #include <pthread.h>
+#include <stdatomic.h>
+#include <uv.h>
 
 struct engine;
 
 /* ---- common.c ---- */
 
+uv_loop_t *engine_loop(const struct engine *engine);
+/* Returns whether the caller is the loop's thread. Any thread, once Raft is open. */
+bool engine_is_on_loop(const struct engine *engine);
 /* Queues `run` for the loop. Tasks run in order, also during shutdown. Any thread. */
 void engine_run(struct engine *engine, struct loop_task *task);
 
@@ -43,28 +48,15 @@ struct engine_thread {
  * this returns. */
 void engine_start_thread(struct engine *engine, struct engine_thread *thread);
 
+/* Returns whether long jobs should end early, because the engine is stopping. Any thread. */
+bool engine_cancels_jobs(const struct engine *engine);
+/* Returns the same as a flag, for lower layers that poll one. Valid until engine_free. */
+const atomic_bool *engine_cancel_flag(const struct engine *engine);
+
 /* Keeps the engine open for another kind of asynchronous operation, until the matching
  * engine_release. */
 void engine_hold(struct engine *engine);
 void engine_release(struct engine *engine);
 bool engine_is_held(const struct engine *engine);
-
-/* ---- parts of struct engine ---- */
-
-/* wake.c */
-struct wake {
-    uv_poll_t poll;
-    uv_prepare_t before_poll;
-    int fd;
-    atomic_uint state;
-    void (*turn)(void *arg);
-    void *arg;
-};
-
-/* work.c: jobs that wait for a thread of the queue. */
-struct work_queue {
-    struct list waiting;
-    unsigned running;
-};
 
 #endif

@@ -41,7 +41,7 @@ static void propose_clearing(struct node_renewal *renewal)
 
     req.checkpoints = arena_alloc(&arena, renewal->n * sizeof(void *));
     req.countdown_ids = arena_alloc(&arena, renewal->n * sizeof(int64_t));
-    req.countdown_applied = leases->engine->applied;
+    req.countdown_applied = engine_applied(leases->engine);
     for (size_t i = renewal->renewed; i < renewal->n; i++) {
         int64_t id = renewal->kept[i].id;
         Etcdserverpb__LeaseCheckpoint checkpoint =
@@ -55,7 +55,7 @@ static void propose_clearing(struct node_renewal *renewal)
             req.countdown_ids[req.n_countdown_ids++] = id;
     }
     clearing->renewal = renewal;
-    clearing->own.only_term = leases->engine->term;
+    clearing->own.only_term = engine_term(leases->engine);
     list_add(&leases->clearings, &clearing->link);
     engine_propose_awaited(leases->engine, &clearing->own,
                            REQUEST_LEASE_CHECKPOINT, &req.base, on_cleared);

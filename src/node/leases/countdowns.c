@@ -54,7 +54,7 @@ static void add_countdown(void *arg, struct lease_countdown countdown)
 {
     struct countdown_batch *batch = arg;
     uint64_t min_ms =
-        REMAINING_MIN_HEARTBEATS * batch->engine->config.heartbeat_ms;
+        REMAINING_MIN_HEARTBEATS * engine_heartbeat_ms(batch->engine);
 
     if (countdown.remaining_ms > 0 && countdown.remaining_ms < min_ms)
         countdown.remaining_ms = min_ms;
@@ -71,7 +71,7 @@ static bool propose_countdowns(struct leases *leases, bool final)
     struct countdown_batch batch = {
         .engine = leases->engine,
         .entry = {.term = leases->term,
-                  .applied = leases->engine->applied,
+                  .applied = engine_applied(leases->engine),
                   .final_term = final ? leases->term : 0}};
 
     if (lessor_is_primary(leases->domain->lessor))
@@ -86,7 +86,7 @@ static bool propose_countdowns(struct leases *leases, bool final)
 void leases_check_countdowns(struct leases *leases, uint64_t now_ns)
 {
     uint64_t interval_ns =
-        (now_ns - leases->engine->leadership.since_ns) / INTERVAL_DIVISOR;
+        (now_ns - engine_leader_since_ns(leases->engine)) / INTERVAL_DIVISOR;
 
     if (leases->countdowns_due_ns == 0 || now_ns < leases->countdowns_due_ns)
         return;
@@ -103,14 +103,14 @@ void leases_promote(struct leases *leases, uint64_t now_ns)
 
     lessor_promote(lessor, now_ns, engine_election_ns(engine));
     leases->horizon = (struct horizon){.tick_ns = now_ns};
-    leases->term = engine->term;
+    leases->term = engine_term(engine);
     leases->countdowns_due_ns = 0;
     /* A sole voter resumes no countdowns. It may come from a forced new
      * cluster, whose log can lack the entries that cleared them. */
-    if (engine->conf.voters.count < 2)
+    if (engine_voter_count(engine) < 2)
         return;
     leases->countdowns_due_ns = now_ns + INTERVAL_MIN_NS;
-    if (lessor_resume_countdowns(lessor, engine->term, now_ns) > 0) {
+    if (lessor_resume_countdowns(lessor, engine_term(engine), now_ns) > 0) {
         MARK_RARE("leases: new leader resumes a countdown");
         /* Propose the countdowns again at once, because the next leader accepts
          * only those of this term. */

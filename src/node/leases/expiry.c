@@ -79,8 +79,7 @@ static void revoke_lease(struct leases *leases, int64_t id)
     req.id = id;
     revocation->leases = leases;
     revocation->own.only_term = leases->revoking_term;
-    leases->engine->hooks->authorize(leases->engine->arg,
-                                     &revocation->own.request);
+    engine_authorize(leases->engine, &revocation->own);
     metric_inc(leases->expired);
     engine_propose_awaited(leases->engine, &revocation->own,
                            REQUEST_LEASE_REVOKE, &req.base, on_revoked);
@@ -100,12 +99,13 @@ static void revoke_expired(struct leases *leases)
 {
     int64_t ids[REVOKE_BATCH_MAX];
 
-    if (leases->revoking > 0 && leases->revoking_term == leases->engine->term)
+    if (leases->revoking > 0 &&
+        leases->revoking_term == engine_term(leases->engine))
         return;
     leases->revoking =
         lessor_expired(leases->domain->lessor, ids, revoke_batch_size(leases));
     leases->revoking_ns = clock_mono_ns();
-    leases->revoking_term = leases->engine->term;
+    leases->revoking_term = engine_term(leases->engine);
     leases->revoke_err = 0;
     for (size_t i = 0; i < leases->revoking; i++)
         revoke_lease(leases, ids[i]);
@@ -132,7 +132,7 @@ static bool write_checkpoints(struct leases *leases, uint64_t now_ns)
     req.checkpoints = pointers;
     if (n > 0)
         engine_propose_internal(leases->engine, REQUEST_LEASE_CHECKPOINT,
-                                &req.base, leases->engine->term);
+                                &req.base, engine_term(leases->engine));
     return n == CHECKPOINTS_MAX;
 }
 
@@ -145,7 +145,8 @@ static uint64_t pending_since(struct leases *leases, uint64_t now_ns)
 {
     const struct engine *engine = leases->engine;
     const struct list *oldest = list_first(&leases->confirming);
-    uint64_t index = engine->applying ? engine->applied + 1 : 0;
+    uint64_t index =
+        engine_is_mid_entry(engine) ? engine_applied(engine) + 1 : 0;
     uint64_t arrived_ns =
         oldest != NULL
             ? container_of(oldest, struct node_renewal, link)->arrived_ns
@@ -160,7 +161,7 @@ static uint64_t pending_since(struct leases *leases, uint64_t now_ns)
 void leases_check_expiry(struct leases *leases, uint64_t now_ns)
 {
     uint64_t late_ns =
-        STALL_HEARTBEATS * leases->engine->config.heartbeat_ms * NS_PER_MS;
+        STALL_HEARTBEATS * engine_heartbeat_ms(leases->engine) * NS_PER_MS;
 
     lessor_expire_until(leases->domain->lessor,
                         horizon_tick(&leases->horizon, now_ns,

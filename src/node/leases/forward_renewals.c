@@ -181,7 +181,7 @@ static bool many_responded(struct forward *forward, unsigned status,
     struct leases *leases = forward->arg;
 
     if (status == 404)
-        leases->one_by_one = leases->engine->term;
+        leases->one_by_one = engine_term(leases->engine);
     else if (status != 200 || body.len != forward->body.len)
         return false;
     end_message(forward);
@@ -259,7 +259,8 @@ void leases_pass_on(struct node_renewal *renewal)
 {
     struct leases *leases = renewal->leases;
 
-    if (leases->one_by_one != 0 && leases->one_by_one == leases->engine->term) {
+    if (leases->one_by_one != 0 &&
+        leases->one_by_one == engine_term(leases->engine)) {
         take_one_by_one(renewal);
         return;
     }

@@ -54,7 +54,7 @@ static void await_entry(struct node_lease_query *query)
     struct engine *engine = query->leases->engine;
 
     query->barrier.done = query_again;
-    engine_await_index(engine, &query->barrier, engine->applied + 1);
+    engine_await_index(engine, &query->barrier, engine_applied(engine) + 1);
 }
 
 static void query_confirmed(struct node_barrier *barrier)
@@ -66,7 +66,7 @@ static void query_confirmed(struct node_barrier *barrier)
         finish_query(query, ERR_TIMEOUT_APPLIED);
     else if (barrier->err < 0)
         finish_query(query, barrier->err);
-    else if (query->keys && query->leases->engine->applying)
+    else if (query->keys && engine_is_mid_entry(query->leases->engine))
         await_entry(query);
     else
         finish_query(query, ask_lessor_info(query->leases, query));
@@ -167,7 +167,7 @@ void leases_query(struct leases *leases, struct node_lease_query *query)
 {
     query->leases = leases;
     query->forward = NULL;
-    if (leases->engine->role == RAFT_LEADER &&
+    if (engine_is_leader(leases->engine) &&
         lessor_is_primary(leases->domain->lessor))
         leases_query_here(leases, query);
     else

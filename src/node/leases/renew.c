@@ -131,7 +131,7 @@ void leases_renew(struct leases *leases, struct node_renewal *renewal)
     renewal->with_lessor = false;
     renewal->held = false;
     renewal->canceled = false;
-    if (leases->engine->role != RAFT_LEADER ||
+    if (!engine_is_leader(leases->engine) ||
         !lessor_is_primary(leases->domain->lessor))
         not_primary(renewal);
     else

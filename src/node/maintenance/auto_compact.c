@@ -34,7 +34,7 @@ void maintenance_auto_compact(struct maintenance *maintenance, uint64_t now_ns)
                                  mvcc_revision(maintenance->domain->mvcc));
     /* Followers also call compactor_due, so that they have recorded revisions
      * when they become leader. */
-    if (req.revision <= 0 || maintenance->engine->role != RAFT_LEADER)
+    if (req.revision <= 0 || !engine_is_leader(maintenance->engine))
         return;
     log_info("starting auto compaction", LOG_I64("revision", req.revision));
     c = mem_zalloc(sizeof(*c));

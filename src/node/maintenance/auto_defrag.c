@@ -123,8 +123,9 @@ static void on_defrag_status(struct ask_all *ask, uint64_t id, int err,
     struct member_status status = {0};
     bool decoded =
         err == 0 && code == 200 && member_status_decode(body, &status) == 0;
-    bool goes_first = engine->role == RAFT_LEADER ||
-                      (id != engine->leader && id < engine->config.member_id);
+    bool goes_first =
+        engine_is_leader(engine) ||
+        (id != engine_leader(engine) && id < engine_member_id(engine));
 
     if (!decoded || status.term != d->term ||
         (status.role != NULL && strcmp(status.role, "candidate") == 0) ||
@@ -142,7 +143,7 @@ static void on_defrag_poll_ended(struct ask_all *ask)
     const struct engine *engine = d->maintenance->engine;
     uint64_t now_ns = clock_mono_ns();
     bool may_act = d->unhealthy == 0 && !d->must_wait && !engine_ends(engine) &&
-                   engine->term == d->term;
+                   engine_term(engine) == d->term;
 
     if (may_act && d->claimed) {
         start_auto_defrag(d);
@@ -171,8 +172,8 @@ static void poll_for_defrag(struct auto_defrag *d, bool claim, uint64_t now_ns)
         maintenance->members->defrag = DEFRAG_CLAIMED;
     d->busy = true;
     d->claimed = claim;
-    d->term = maintenance->engine->term;
-    d->commit = atomic_load(&maintenance->engine->status.commit);
+    d->term = engine_term(maintenance->engine);
+    d->commit = engine_published(maintenance->engine).commit;
     d->unhealthy = 0;
     d->must_wait = false;
     d->all_have_room = true;
@@ -192,17 +193,17 @@ static void check_auto_defrag(struct auto_defrag *d, uint64_t now_ns)
     const struct engine *engine = maintenance->engine;
     struct store_size size = store_size(domain->store);
     bool wanted = defrag_policy_wants(&d->policy, size, now_ns);
-    bool leads = engine->role == RAFT_LEADER;
+    bool leads = engine_is_leader(engine);
     bool has_others =
-        engine->conf.voters.count + engine->conf.learners.count > 1;
+        engine_voter_count(engine) + engine_conf(engine)->learners.count > 1;
 
     if (!wanted)
         d->unwanted_ns = now_ns;
     maintenance->members->defrag = wanted ? DEFRAG_WANTED : DEFRAG_NONE;
-    if (now_ns < d->next_poll_ns || engine->leader == RAFT_NONE ||
+    if (now_ns < d->next_poll_ns || !engine_has_leader(engine) ||
         engine_ends(engine) || !atomic_load(&maintenance->published) ||
-        engine->applied + LAG_ENTRIES_MAX <
-            atomic_load(&engine->status.commit) ||
+        engine_applied(engine) + LAG_ENTRIES_MAX <
+            engine_published(engine).commit ||
         alarms_active(domain->alarms, ALARM_CORRUPT))
         return;
     /* A copy made during a compaction would still have the records that it deletes. */

@@ -51,7 +51,7 @@ static bool check_goes_on(const struct corrupt_check *c)
 {
     const struct maintenance *maintenance = c->maintenance;
 
-    return (maintenance->engine->role == RAFT_LEADER ||
+    return (engine_is_leader(maintenance->engine) ||
             c->slot == &maintenance->own_check) &&
            !engine_ends(maintenance->engine);
 }
@@ -339,13 +339,13 @@ void maintenance_check_corruption(struct maintenance *maintenance,
     if (config->corrupt_check_ns > 0 &&
         is_due(&maintenance->corrupt_due_ns, config->corrupt_check_ns,
                now_ns) &&
-        maintenance->engine->role == RAFT_LEADER &&
+        engine_is_leader(maintenance->engine) &&
         maintenance->corrupt_check == NULL)
         start_full(maintenance, &maintenance->corrupt_check);
     if (config->compact_check_ns > 0 &&
         is_due(&maintenance->compact_due_ns, config->compact_check_ns,
                now_ns) &&
-        maintenance->engine->role == RAFT_LEADER &&
+        engine_is_leader(maintenance->engine) &&
         maintenance->compact_check == NULL)
         next_stored(new_check(maintenance, &maintenance->compact_check));
 }

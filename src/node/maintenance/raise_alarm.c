@@ -67,7 +67,7 @@ void maintenance_raise_alarm(struct maintenance *maintenance,
 void maintenance_disarm(struct maintenance *maintenance, struct alarm alarm,
                         const char *message)
 {
-    if (maintenance->engine->leader == RAFT_NONE ||
+    if (!engine_has_leader(maintenance->engine) ||
         (atomic_fetch_or(&maintenance->alarm_raising, DISARMING_BIT) &
          DISARMING_BIT))
         return;
@@ -85,7 +85,7 @@ void maintenance_disarm_removed(struct maintenance *maintenance)
     struct alarm alarms[ALARMS_CHECKED];
     size_t n;
 
-    if (maintenance->engine->role != RAFT_LEADER)
+    if (!engine_is_leader(maintenance->engine))
         return;
     n = alarms_list(domain->alarms, ALARM_NONE, alarms, ALARMS_CHECKED);
     for (size_t i = 0; i < n && i < ALARMS_CHECKED; i++)

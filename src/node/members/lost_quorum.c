@@ -16,9 +16,9 @@ void members_check_quorum(struct members *members, uint64_t now_ns)
 
     /* The first leader's term is at least 2. Before term 2, there is nothing to
      * recover. A member does not campaign during a replay. */
-    if (engine->leader != RAFT_NONE || engine->term < 2 ||
-        standing_facts(members->standing).is_copy || engine->replay.active ||
-        members->leader_seen_ns == 0)
+    if (engine_has_leader(engine) || engine_term(engine) < 2 ||
+        standing_facts(members->standing).is_copy ||
+        engine_is_replaying(engine) || members->leader_seen_ns == 0)
         members->leader_seen_ns = now_ns;
     if (now_ns - members->leader_seen_ns < quiet_ns ||
         !log_rate_is_due(&members->quorum_log_ns, now_ns, QUORUM_LOG_EVERY_NS))
@@ -34,7 +34,7 @@ void members_check_quorum(struct members *members, uint64_t now_ns)
     log_warn(
         "this member has no leader; the cluster may have lost its quorum",
         LOG_NS("duration", now_ns - members->leader_seen_ns),
-        LOG_U64("voters", engine->conf.voters.count),
+        LOG_U64("voters", engine_voter_count(engine)),
         LOG_U64("reachable-voters",
                 engine_connected_since(engine, now_ns, true)),
         LOG_STR("remedy",

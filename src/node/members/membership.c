@@ -213,10 +213,11 @@ void members_change(struct members *members, struct node_change *change)
 
 static void save_configuration(struct members *members)
 {
-    cluster_save_conf_state(
-        members->domain->cluster, members->engine->conf.voters.ids,
-        members->engine->conf.voters.count, members->engine->conf.learners.ids,
-        members->engine->conf.learners.count);
+    const struct raft_conf_state *conf = engine_conf(members->engine);
+
+    cluster_save_conf_state(members->domain->cluster, conf->voters.ids,
+                            conf->voters.count, conf->learners.ids,
+                            conf->learners.count);
 }
 
 static void change_peers(struct members *members,
@@ -231,20 +232,6 @@ static void change_peers(struct members *members,
         members_forget_peer(members, change->id);
 }
 
-/* Applies a change to Raft, and updates the engine's copy of the configuration. */
-static int change_raft_conf(struct engine *engine,
-                            const struct raft_conf_change *cc)
-{
-    struct raft_conf_state conf = {0};
-    int err = raft_apply_conf_change(engine->raft, cc, &conf);
-
-    if (err < 0)
-        return err;
-    raft_conf_state_close(&engine->conf);
-    engine->conf = conf;
-    return 0;
-}
-
 /* Validates and applies a change. Every member validates the entry itself, so
  * all of them, including etcd members, must reach the same verdict. */
 static int change_configuration(struct members *members,
@@ -255,7 +242,7 @@ static int change_configuration(struct members *members,
                             members->config->max_learners);
 
     if (err == 0)
-        err = change_raft_conf(members->engine, cc);
+        err = engine_apply_conf_change(members->engine, cc);
     if (err < 0) {
         cluster_note_refusal(members->domain->cluster, &change);
         log_error("Validation on configuration change failed",
@@ -308,7 +295,7 @@ static void add_revised_member(struct members *members,
             {member->is_learner ? RAFT_CONF_ADD_LEARNER : RAFT_CONF_ADD_NODE,
              member->id}}};
 
-    if (change_raft_conf(members->engine, &cc) < 0)
+    if (engine_apply_conf_change(members->engine, &cc) < 0)
         return;
     save_configuration(members);
     members_know_peer(members, member);
@@ -316,7 +303,7 @@ static void add_revised_member(struct members *members,
 
 void members_apply_attributes(struct members *members, uint64_t index)
 {
-    const struct raft_conf_state *conf = &members->engine->conf;
+    const struct raft_conf_state *conf = engine_conf(members->engine);
     size_t n;
     const struct cluster_member *m =
         cluster_members(members->domain->cluster, &n);

@@ -108,7 +108,7 @@ void members_connect(struct members *members, struct peers_config *config,
     const struct node_config *own = members->config;
 
     CHECK(members->remote.peers == NULL);
-    config->loop = members->engine->loop;
+    config->loop = engine_loop(members->engine);
     config->member_id = members->domain->member_id;
     config->process_id = standing_choose_process_id(members->standing);
     config->cluster_id = members->domain->cluster_id;

@@ -17,8 +17,8 @@
 static int check_ready(const struct members *members, uint64_t id)
 {
     struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
-    size_t n =
-        raft_progress(members->engine->raft, progress, RAFT_CONF_CHANGES_MAX);
+    size_t n = raft_progress(engine_raft(members->engine), progress,
+                             RAFT_CONF_CHANGES_MAX);
     uint64_t own = 0;
     uint64_t match = 0;
     bool found = false;
@@ -67,7 +67,7 @@ static void promote_here(struct members *members, struct node_change *change)
 {
     int err = may_promote(members, change->id);
 
-    CHECK(members->engine->role == RAFT_LEADER);
+    CHECK(engine_is_leader(members->engine));
     if (err == 0) {
         metric_inc(members->metrics.promoted);
         members_propose_change(members, change, CLUSTER_ADD,
@@ -145,7 +145,7 @@ void members_promote(struct members *members, struct node_change *change)
     struct forward *forward;
     char path[64];
 
-    if (members->engine->role == RAFT_LEADER) {
+    if (engine_is_leader(members->engine)) {
         promote_here(members, change);
         return;
     }

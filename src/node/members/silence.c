@@ -33,10 +33,10 @@ void members_note_message(struct members *members,
 bool members_is_silent(const struct members *members, uint64_t id)
 {
     const struct engine *engine = members->engine;
-    uint64_t since_ns = engine->leadership.since_ns;
+    uint64_t since_ns = engine_leader_since_ns(engine);
 
-    if (since_ns < engine->freshness.awake_since_ns)
-        since_ns = engine->freshness.awake_since_ns;
+    if (since_ns < engine_awake_since_ns(engine))
+        since_ns = engine_awake_since_ns(engine);
     for (size_t i = 0; i < members->heard_count; i++)
         if (members->heard[i].id == id && members->heard[i].at_ns > since_ns)
             since_ns = members->heard[i].at_ns;

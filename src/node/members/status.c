@@ -10,7 +10,7 @@ static const char *role_of(const struct members *members)
         return "rejoining";
     if (atomic_load(&members->is_learner))
         return "learner";
-    switch (members->engine->role) {
+    switch (engine_role(members->engine)) {
     case RAFT_LEADER:
         return "leader";
     case RAFT_CANDIDATE:
@@ -25,7 +25,7 @@ static const char *role_of(const struct members *members)
 void members_put_status(const struct members *members, struct buf *out)
 {
     const struct domain *domain = members->domain;
-    const struct engine_status *raft = &members->engine->status;
+    struct engine_progress raft = engine_published(members->engine);
     const char *const *urls = members->config->console_urls;
     struct store_size size = store_size(domain->store);
     struct doctor_details details = {""};
@@ -34,9 +34,9 @@ void members_put_status(const struct members *members, struct buf *out)
         .release = CHORAD_VERSION,
         .role = role_of(members),
         .features = MEMBER_STATUS_FEATURES,
-        .term = atomic_load(&raft->term),
-        .index = atomic_load(&raft->commit),
-        .applied = atomic_load(&raft->applied),
+        .term = raft.term,
+        .index = raft.commit,
+        .applied = raft.applied,
         .stored = store_flushed_index(domain->store),
         .rev = (uint64_t)mvcc_revision(domain->mvcc),
         .db_size = size.total,

@@ -153,7 +153,7 @@ void members_check_tls_url(struct members *members, uint64_t now_ns)
         return;
     /* The leader finds the vacancy of a rejoining learner by its registered URL. */
     if (update->wait_from_ns == 0 || update->is_busy ||
-        members->engine->leader == RAFT_NONE ||
+        !engine_has_leader(members->engine) ||
         cluster_rejoin_step(members->domain->cluster, self, 0).step ==
             CLUSTER_REJOIN_PROMOTE)
         update->wait_from_ns = now_ns;

@@ -39,7 +39,7 @@ static void propose_version(struct members *members,
     log_info("setting the cluster version", LOG_STR("to", text));
     req.ver = text;
     engine_propose_internal(members->engine, REQUEST_CLUSTER_VERSION, &req.base,
-                            members->engine->term);
+                            engine_term(members->engine));
 }
 
 /* Returns whether all members run the target version of the downgrade. */
@@ -64,7 +64,7 @@ static void end_downgrade(struct members *members)
         "the cluster has been downgraded",
         LOG_STR("cluster-version", cluster_version(members->domain->cluster)));
     engine_propose_internal(members->engine, REQUEST_DOWNGRADE_INFO, &req.base,
-                            members->engine->term);
+                            engine_term(members->engine));
 }
 
 static void conclude_poll(struct ask_all *ask)
@@ -80,7 +80,7 @@ static void conclude_poll(struct ask_all *ask)
     struct cluster_semver version;
 
     /* This member may have lost its leadership during the poll. */
-    if (members->engine->role == RAFT_LEADER && !engine_ends(members->engine)) {
+    if (engine_is_leader(members->engine) && !engine_ends(members->engine)) {
         if (cluster_decide_version(&view, &version))
             propose_version(members, version);
         if (downgrade_done(poll))
@@ -154,15 +154,15 @@ static void start_poll(struct members *members)
  * of that entry reach the disk. */
 void members_check_versions(struct members *members, uint64_t now_ns)
 {
-    if (members->version_due_ns > now_ns || members->engine->applying)
+    if (members->version_due_ns > now_ns ||
+        engine_is_mid_entry(members->engine))
         return;
     members->version_due_ns = now_ns + EVERY_NS;
-    if (!members->engine->replacing &&
+    if (!engine_is_installing(members->engine) &&
         cluster_follow_version(members->domain->cluster))
-        store_mark(members->domain->store, members->engine->applied,
-                   members->engine->applied_term);
-    if (members->engine->role == RAFT_LEADER &&
-        members->engine->applied_term == members->engine->term &&
+        store_mark(members->domain->store, engine_applied(members->engine),
+                   engine_applied_term(members->engine));
+    if (engine_is_caught_up_leader(members->engine) &&
         members->version_poll == NULL && !engine_ends(members->engine))
         start_poll(members);
 }

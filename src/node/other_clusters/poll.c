@@ -32,7 +32,7 @@ static uint64_t choose_pause_ns(const struct other_clusters *others)
 {
     if (others->wait_ends_ns != 0)
         return 0;
-    if (others->members->engine->leader == RAFT_NONE ||
+    if (!engine_has_leader(others->members->engine) ||
         metric_value(others->separate_peers) > 0)
         return PAUSE_MIN_NS;
     return MIN(MAX(2 * others->pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
@@ -54,7 +54,7 @@ static bool is_replaced_by(const struct named_peer *peer)
 
     return peer->status == 401 && peer->call.cluster_id != 0 &&
            peer->call.cluster_id != members->domain->cluster_id &&
-           members->engine->leader != RAFT_NONE;
+           engine_has_leader(members->engine);
 }
 
 static void on_compared(struct peers_call *call, int err, unsigned status,

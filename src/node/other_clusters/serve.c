@@ -13,7 +13,7 @@
 struct member_view other_clusters_own_view(struct other_clusters *others)
 {
     const struct members *members = others->members;
-    bool has_leader = members->engine->leader != RAFT_NONE;
+    bool has_leader = engine_has_leader(members->engine);
     uint64_t idle_ms =
         compare_age_ms(others->idle_since_ms, clock_wall_ns() / NS_PER_MS);
 
@@ -22,10 +22,10 @@ struct member_view other_clusters_own_view(struct other_clusters *others)
         .identity = *standing_identity(members->standing),
         .member_id = members->domain->member_id,
         .cluster_id = members->domain->cluster_id,
-        .term = members->engine->term,
+        .term = engine_term(members->engine),
         .idle_ms = others->had_leader ? 0 : MAX(idle_ms, 1),
         .has_leader = has_leader,
-        .has_empty_log = raft_last_index(members->engine->raft) == 0,
+        .has_empty_log = engine_last_index(members->engine) == 0,
         .follows_restores = members->config->follows_restores,
     };
 }
@@ -53,7 +53,8 @@ static struct compare_facts gather_caller_facts(
     return (struct compare_facts){
         .names_caller = listed != NULL || settings_name(members->config, urls),
         .unstarted_id = is_unstarted ? listed->id : 0,
-        .is_leader = members->engine->leader == members->domain->member_id,
+        .is_leader =
+            engine_leader(members->engine) == members->domain->member_id,
         .awaits_peers = others->wait_ends_ns != 0,
         .longest_pause_ms =
             engine_longest_pause_ns(members->engine) / NS_PER_MS,

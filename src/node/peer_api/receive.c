@@ -9,9 +9,10 @@
  * next append, which must then not be dropped. */
 static bool apply_lags(const struct engine *engine)
 {
-    return engine->raft != NULL && engine_has_committed(engine) &&
-           raft_first_within(engine->raft, write_limits()->unapplied_bytes) >
-               engine->applied + 1;
+    return engine_has_raft(engine) && engine_has_committed(engine) &&
+           raft_first_within(engine_raft(engine),
+                             write_limits()->unapplied_bytes) >
+               engine_applied(engine) + 1;
 }
 
 /* To Raft, a dropped append is a lost message. The leader probes again after
@@ -85,8 +86,8 @@ static void on_unreachable(void *arg, uint64_t id)
 {
     const struct peer_api *api = arg;
 
-    if (api->engine->raft != NULL)
-        raft_report_unreachable(api->engine->raft, id);
+    if (engine_has_raft(api->engine))
+        raft_report_unreachable(engine_raft(api->engine), id);
 }
 
 static void on_died(void *arg, uint64_t id)
@@ -101,9 +102,9 @@ static void on_snapshot_sent(void *arg, uint64_t id, bool ok)
     const struct peer_api *api = arg;
 
     snapshotter_sent(api->snapshotter, id, ok);
-    if (api->engine->raft == NULL)
+    if (!engine_has_raft(api->engine))
         return;
-    raft_report_snapshot(api->engine->raft, id, ok);
+    raft_report_snapshot(engine_raft(api->engine), id, ok);
     engine_pump(api->engine);
 }
 
@@ -144,9 +145,9 @@ static void on_self_removed(void *arg)
     const struct peer_api *api = arg;
 
     standing_note_removed(api->standing, false);
-    if (api->engine->raft == NULL)
+    if (!engine_has_raft(api->engine))
         return;
-    raft_report_removed(api->engine->raft);
+    raft_report_removed(engine_raft(api->engine));
     engine_pump(api->engine);
 }
 
@@ -189,7 +190,7 @@ static bool on_asked_if_revoked(void *arg, const char *common_name)
 void peer_api_check_links(const struct peer_api *api)
 {
     const struct peers *peers = api->members->remote.peers;
-    const struct raft_ids *voters = &api->engine->conf.voters;
+    const struct raft_ids *voters = engine_voters(api->engine);
 
     for (size_t i = 0; i < voters->count; i++)
         engine_note_link(api->engine, voters->ids[i],

@@ -64,9 +64,9 @@ static bool awaits_token(void *arg, struct peers_request *request,
     uint64_t index;
 
     if (!auth_enabled(api->domain->auth) ||
-        !auth_token_pending(api->domain->auth,
-                            auth_bare_token(bytes_of(token, strlen(token))),
-                            api->engine->applied, clock_mono_ns(), &index))
+        !auth_token_pending(
+            api->domain->auth, auth_bare_token(bytes_of(token, strlen(token))),
+            engine_applied(api->engine), clock_mono_ns(), &index))
         return false;
     early = mem_zalloc(sizeof(*early));
     *early = (struct early_admin_request){

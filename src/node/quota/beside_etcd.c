@@ -12,7 +12,7 @@
 bool quota_is_beside_etcd(const struct quota *quota)
 {
     const struct peers *peers = quota->remote->peers;
-    const struct raft_ids *voters = &quota->engine->conf.voters;
+    const struct raft_ids *voters = engine_voters(quota->engine);
 
     for (size_t i = 0; peers != NULL && i < voters->count; i++)
         if (peers_runs_etcd(peers, voters->ids[i]))

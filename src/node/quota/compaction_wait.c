@@ -64,13 +64,12 @@ static bool is_catching_up(const struct quota *quota,
     const struct engine *engine = quota->engine;
     bool piles_up = mvcc_compacted(quota->domain->mvcc) > quota->limit_rev;
 
-    if (engine->role == RAFT_LEADER)
-        return piles_up && entry->term < engine->term;
-    if (piles_up || atomic_load(&engine->status.stage) != NODE_SERVING)
+    if (engine_is_leader(engine))
+        return piles_up && entry->term < engine_term(engine);
+    if (piles_up || !engine_is_serving(engine))
         return true;
-    return engine->leader != RAFT_NONE &&
-           (!engine_is_fresh(engine) ||
-            atomic_load(&engine->status.availability) != NODE_AVAILABLE);
+    return engine_has_leader(engine) &&
+           (!engine_is_fresh(engine) || !engine_is_available(engine));
 }
 
 bool quota_may_apply(struct quota *quota, const struct raft_entry *entry)
@@ -93,11 +92,10 @@ void quota_count_wait(struct quota *quota)
 {
     const struct engine *engine = quota->engine;
 
-    if (!engine->apply_waits ||
-        (engine->role != RAFT_LEADER &&
-         atomic_load(&engine->status.stage) != NODE_SERVING))
+    if (!engine_apply_waits(engine) ||
+        (!engine_is_leader(engine) && !engine_is_serving(engine)))
         return;
-    quota->waited_ms += engine->config.heartbeat_ms;
+    quota->waited_ms += engine_heartbeat_ms(engine);
     if (quota->waited_ms >= SERVING_WAIT_MS)
         log_warn("the compaction is not freeing space; applying further "
                  "writes, which may exceed the quota",

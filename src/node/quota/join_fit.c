@@ -7,9 +7,9 @@
 
 static bool quorum_needs_self(const struct engine *engine)
 {
-    const struct raft_ids *voters = &engine->conf.voters;
+    const struct raft_ids *voters = engine_voters(engine);
 
-    return raft_ids_has(voters, engine->config.member_id) &&
+    return raft_ids_has(voters, engine_member_id(engine)) &&
            engine_connected_since(engine, UINT64_MAX, true) - 1 <=
                voters->count / 2;
 }

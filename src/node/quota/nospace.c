@@ -195,7 +195,7 @@ static void on_size_status(struct ask_all *ask, uint64_t id, int err,
 static void poll_sizes(struct quota_check *q)
 {
     struct quota *quota = q->quota;
-    const struct raft_ids *voters = &quota->engine->conf.voters;
+    const struct raft_ids *voters = engine_voters(quota->engine);
 
     CHECK(q->sizes.len == 0);              /* invariant 1 */
     CHECK(quota->domain->quota_bytes > 0); /* invariant 2 */
@@ -237,8 +237,7 @@ static void join_quota_round(struct quota *quota, uint64_t cost,
 {
     struct quota_check *q = quota->check;
 
-    CHECK(
-        pthread_equal(pthread_self(), quota->engine->thread)); /* invariant 4 */
+    CHECK(engine_is_on_loop(quota->engine)); /* invariant 4 */
     if (q == NULL) {
         q = quota->check = mem_zalloc(sizeof(*q));
         q->quota = quota;

@@ -121,7 +121,7 @@ static void propose_step(struct rejoin_job *job,
                                      .peer_urls = member->peer_urls,
                                      .is_learner = true};
 
-    CHECK(members->engine->role == RAFT_LEADER);
+    CHECK(engine_is_leader(members->engine));
     CHECK(job->barrier.err == 0);
     CHECK(member->id == job->member_id);
     job->change = (struct node_change){
@@ -160,7 +160,7 @@ static void on_confirmed(struct peers_call *call, int err, unsigned status,
     const struct engine *engine = job->rejoin->members->engine;
     struct cluster_rejoin next;
 
-    if (engine_ends(engine) || engine->role != RAFT_LEADER) {
+    if (engine_ends(engine) || !engine_is_leader(engine)) {
         end_job(job, REJOIN_NOT_LEADER, "not the leader");
         return;
     }
@@ -214,11 +214,12 @@ static bool learner_caught_up(struct rejoin *rejoin, uint64_t id)
 {
     const struct engine *engine = rejoin->members->engine;
     struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
-    size_t n = raft_progress(engine->raft, progress, RAFT_CONF_CHANGES_MAX);
+    size_t n =
+        raft_progress(engine_raft(engine), progress, RAFT_CONF_CHANGES_MAX);
     uint64_t now_ns = clock_mono_ns();
 
     if (now_ns >= rejoin->catch_up_ends_ns) {
-        rejoin->catch_up_index = engine->applied;
+        rejoin->catch_up_index = engine_applied(engine);
         rejoin->catch_up_ends_ns = now_ns + CATCH_UP_NS;
     }
     for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++)
@@ -256,7 +257,7 @@ static void on_rejoin_barrier(struct node_barrier *barrier)
     struct rejoin_job *job = container_of(barrier, struct rejoin_job, barrier);
     const struct engine *engine = job->rejoin->members->engine;
 
-    if (barrier->err < 0 || engine_ends(engine) || engine->role != RAFT_LEADER)
+    if (barrier->err < 0 || engine_ends(engine) || !engine_is_leader(engine))
         end_job(job, REJOIN_NOT_LEADER, "no quorum");
     else if (job->joiner.id != job->rejoin->joiner_id &&
              clock_mono_ns() < job->rejoin->turn_ends_ns)
@@ -271,7 +272,7 @@ static void refer_to_leader(const struct members *members,
                             struct peers_request *request)
 {
     const struct cluster_member *leader =
-        cluster_find(members->domain->cluster, members->engine->leader);
+        cluster_find(members->domain->cluster, engine_leader(members->engine));
     char *json = leader != NULL ? cluster_member_json(leader) : NULL;
 
     rejoin_respond(request, REJOIN_NOT_LEADER,
@@ -285,7 +286,7 @@ void rejoin_lead(struct rejoin *rejoin, struct peers_request *request,
     struct members *members = rejoin->members;
     struct rejoin_job *job;
 
-    if (members->engine->role != RAFT_LEADER) {
+    if (!engine_is_leader(members->engine)) {
         refer_to_leader(members, request);
         return;
     }

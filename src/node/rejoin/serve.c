@@ -114,7 +114,7 @@ static unsigned offer_status(const struct rejoin *rejoin,
         !identity_differs_for(standing_identity(members->standing), caller,
                               joiner->id))
         return CLUSTER_OFFER_UNUSED;
-    return members->engine->leader != RAFT_NONE && !rejoin->is_damaged
+    return engine_has_leader(members->engine) && !rejoin->is_damaged
                ? CLUSTER_OFFER_READY
                : CLUSTER_OFFER_NO_LEADER;
 }

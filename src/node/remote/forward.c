@@ -47,7 +47,7 @@ static void call_leader(struct forward *forward, uint64_t now_ns)
 
     forward->calling = true;
     forward->call = (struct peers_call){
-        .to = remote->engine->leader,
+        .to = engine_leader(remote->engine),
         .method = forward->method,
         .path = forward->path,
         .content_type = forward->content_type,
@@ -68,22 +68,22 @@ static void advance_forward(struct forward *forward, uint64_t now_ns)
     struct remote *remote = forward->remote;
 
     /* Cancel a call to a former leader, which may be down and never respond. */
-    if (forward->calling && remote->engine->leader != RAFT_NONE &&
-        forward->call.to != remote->engine->leader)
+    if (forward->calling && engine_has_leader(remote->engine) &&
+        forward->call.to != engine_leader(remote->engine))
         peers_call_cancel(remote->peers, &forward->call);
     if (forward->calling)
         return;
     if (forward->timeout_ns <= now_ns) {
         list_remove(&forward->link);
-        forward->failed(forward, remote->engine->leader == RAFT_NONE
+        forward->failed(forward, !engine_has_leader(remote->engine)
                                      ? ERR_NO_LEADER
                                      : ERR_TIMEOUT);
-    } else if (remote->engine->role == RAFT_LEADER) {
+    } else if (engine_is_leader(remote->engine)) {
         list_remove(&forward->link);
         if (!forward->local(forward))
             list_add_first(&forward->remote->forwards, &forward->link);
-    } else if (remote->engine->leader != RAFT_NONE &&
-               raft_ids_has(&remote->peer_ids, remote->engine->leader)) {
+    } else if (engine_has_leader(remote->engine) &&
+               raft_ids_has(&remote->peer_ids, engine_leader(remote->engine))) {
         call_leader(forward, now_ns);
     }
 }

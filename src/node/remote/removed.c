@@ -44,7 +44,7 @@ int remote_note_removals(struct remote *remote, const struct wal_contents *log,
 /* Once the removals are applied, cluster_is_removed reports these members. */
 bool remote_is_leaving(const struct remote *remote, uint64_t id)
 {
-    return remote->engine->applied < remote->leaving_index &&
+    return engine_applied(remote->engine) < remote->leaving_index &&
            raft_ids_has(&remote->leaving_ids, id);
 }
 

@@ -113,7 +113,7 @@ bool damage_report(struct damage *damage, bool failed)
     metric_inc(damage->found);
     atomic_store(failed ? &damage->store_failed : &damage->damaged, true);
     atomic_store(&damage->unalarmed, true);
-    return !atomic_load(&damage->engine->stop_works);
+    return !engine_cancels_jobs(damage->engine);
 }
 
 bool damage_is_found(const struct damage *damage)

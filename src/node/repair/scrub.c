@@ -32,7 +32,7 @@ static int pause_scrub(void *arg, uint64_t bytes)
 
     metric_add(scrub->bytes, (double)bytes);
     pacing_pause(&scrub->since_ns);
-    while (!atomic_load(&scrub->engine->stop_works)) {
+    while (!engine_cancels_jobs(scrub->engine)) {
         uint64_t ns = left_ns < SLEEP_MAX_NS ? left_ns : SLEEP_MAX_NS;
 
         if (ns == 0)
@@ -111,8 +111,8 @@ static bool is_finding(int err)
 static int run_scrub(struct engine_thread *thread, struct errmsg *msg)
 {
     struct scrub *scrub = container_of(thread, struct scrub, thread);
-    const struct wal_scrub wal = {scrub->engine->wal, scrub->snapshot_index,
-                                  pause_scrub, scrub};
+    const struct wal_scrub wal = {engine_wal(scrub->engine),
+                                  scrub->snapshot_index, pause_scrub, scrub};
     int store_err;
     int wal_err;
 

@@ -37,16 +37,16 @@ static const char *source_refusal(const struct damage *damage,
 {
     const struct engine *engine = damage->engine;
 
-    if (engine_ends(engine) || engine->replacing)
+    if (engine_ends(engine) || engine_is_installing(engine))
         return "it is stopping or installing a snapshot";
     if (damage_is_found(damage) || is_suspected(damage->domain))
         return "its own store is damaged";
-    if (!repair_reaches_wal(engine->applied, request->wal_start))
+    if (!repair_reaches_wal(engine_applied(engine), request->wal_start))
         return "its store is older than the start of this member's WAL";
     if (!repair_fits(request->free_bytes,
                      store_size(damage->domain->store).in_use))
         return "this member needs free disk space of twice the store's size";
-    if (request->action == REPAIR_SEND_IF_LEADER && engine->role != RAFT_LEADER)
+    if (request->action == REPAIR_SEND_IF_LEADER && !engine_is_leader(engine))
         return "it is not the leader";
     return NULL;
 }

@@ -101,7 +101,8 @@ void snapshotter_resume_sends(struct snapshotter *snapshotter, uint64_t now_ns)
 
         if (backoff->owed && !is_paused(snapshotter, backoff, now_ns)) {
             backoff->owed = false;
-            raft_report_snapshot(snapshotter->engine->raft, backoff->to, false);
+            raft_report_snapshot(engine_raft(snapshotter->engine), backoff->to,
+                                 false);
         }
         if (cluster_is_removed(snapshotter->domain->cluster, backoff->to))
             drop_backoff(at);

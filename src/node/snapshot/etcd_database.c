@@ -54,7 +54,7 @@ void snapshotter_hide_etcd_database(struct snapshotter *snapshotter,
 void snapshotter_watch_etcd_return(struct snapshotter *snapshotter,
                                    const char *wal_dir)
 {
-    struct etcd_return_wal wal = {.wal = snapshotter->engine->wal,
+    struct etcd_return_wal wal = {.wal = engine_wal(snapshotter->engine),
                                   .dir = wal_dir,
                                   .newest_record = snapshotter->index};
 

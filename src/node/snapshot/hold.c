@@ -14,7 +14,7 @@
 uint64_t snapshotter_first_lacking(const struct snapshotter *snapshotter)
 {
     struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
-    size_t n = raft_progress(snapshotter->engine->raft, progress,
+    size_t n = raft_progress(engine_raft(snapshotter->engine), progress,
                              RAFT_CONF_CHANGES_MAX);
     uint64_t first = UINT64_MAX;
 
@@ -29,7 +29,7 @@ uint64_t snapshotter_first_lacking(const struct snapshotter *snapshotter)
 static uint64_t first_for_recipient(const struct snapshotter *snapshotter)
 {
     struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
-    size_t n = raft_progress(snapshotter->engine->raft, progress,
+    size_t n = raft_progress(engine_raft(snapshotter->engine), progress,
                              RAFT_CONF_CHANGES_MAX);
 
     for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++)
@@ -71,8 +71,7 @@ uint64_t snapshotter_hold(struct snapshotter *snapshotter)
     uint64_t limit_bytes;
 
     if (snapshotter_sends_need_log(snapshotter) ||
-        snapshotter->hold_until_ns >
-            snapshotter->engine->freshness.last_tick_ns)
+        snapshotter->hold_until_ns > engine_last_tick_ns(snapshotter->engine))
         first = snapshotter_first_lacking(snapshotter);
     else if (snapshotter->recipient != RAFT_NONE)
         first = first_for_recipient(snapshotter);
@@ -81,7 +80,7 @@ uint64_t snapshotter_hold(struct snapshotter *snapshotter)
     /* A recipient that never catches up must not exhaust this member's
      * memory. */
     limit_bytes = hold_limit_bytes(snapshotter);
-    if (!log_exceeds(snapshotter->engine->raft, limit_bytes))
+    if (!log_exceeds(engine_raft(snapshotter->engine), limit_bytes))
         return first;
     log_warn(
         "dropped the entries that were held for the recipient of a snapshot; "

@@ -76,7 +76,7 @@ static int on_build_progress(void *arg,
     struct install *in = arg;
 
     (void)progress;
-    return atomic_load(&in->snapshotter->engine->stop_works) ? ERR_CANCELED : 0;
+    return engine_cancels_jobs(in->snapshotter->engine) ? ERR_CANCELED : 0;
 }
 
 static int build_from_image(struct install *in)
@@ -160,8 +160,8 @@ static void replace_store(struct node_work *work)
 static int remove_received_files(struct install *in, struct errmsg *msg)
 {
     const char *image = in->received != NULL ? in->received : in->image;
-    int err =
-        file_remove_slowly(image, &in->snapshotter->engine->stop_works, msg);
+    int err = file_remove_slowly(
+        image, engine_cancel_flag(in->snapshotter->engine), msg);
 
     return err < 0 || in->table == NULL ? err
                                         : file_remove_tree(in->table, msg);
@@ -250,13 +250,13 @@ static void install_prepared(struct node_work *work)
     }
     /* Raft receives the message only now that the image has been validated. */
     if (snapshotter->members->remote.peers != NULL &&
-        !snapshotter->engine->stopping) {
+        !engine_is_stopping(snapshotter->engine)) {
         (void)engine_receive(snapshotter->engine, &in->message);
         engine_pump(snapshotter->engine);
     }
     /* Raft ignores the snapshot if its log has reached the snapshot's index in
      * the meantime. */
-    in->wanted = snapshotter->engine->replacing;
+    in->wanted = engine_is_installing(snapshotter->engine);
     respond_to_sender(in, 204, "");
     if (!in->wanted)
         clean_up_install(in);
@@ -267,7 +267,7 @@ static bool is_newer(const struct snapshotter *snapshotter,
 {
     struct raft_status status;
 
-    raft_status(snapshotter->engine->raft, &status);
+    raft_status(engine_raft(snapshotter->engine), &status);
     return snap->index > status.commit;
 }
 
@@ -312,8 +312,8 @@ void snapshotter_take(struct snapshotter *snapshotter,
     static const char busy[] = "cannot accept a snapshot now; retry later\n";
     const char *why = NULL;
 
-    if (engine_ends(snapshotter->engine) || snapshotter->engine->raft == NULL ||
-        snapshotter->install != NULL ||
+    if (engine_ends(snapshotter->engine) ||
+        !engine_has_raft(snapshotter->engine) || snapshotter->install != NULL ||
         cluster_is_removed(snapshotter->domain->cluster, message->from)) {
         drop_image(snapshotter, path);
         peers_respond(request, 503, "text/plain; charset=utf-8",
@@ -365,9 +365,9 @@ static void store_is_replaced(struct node_work *work)
     struct engine *engine = snapshotter->engine;
 
     if (in->err < 0) {
-        if (!engine->stopping)
+        if (!engine_is_stopping(engine))
             engine_fail(engine, "installing a snapshot", in->msg.text);
-    } else if (engine->raft != NULL && !engine->failed) {
+    } else if (engine_has_raft(engine) && !engine_has_failed(engine)) {
         MARK_RARE("snapshot: store is replaced");
         take_over_image(snapshotter, in);
         snapshotter_release_log(snapshotter, in->snapshot->index);
@@ -399,11 +399,12 @@ void snapshotter_install(struct snapshotter *snapshotter,
     CHECK(in != NULL && in->snapshot->index == snapshot->index);
     in->work.run = replace_store;
     in->work.done = store_is_replaced;
-    log_info("applying snapshot",
-             LOG_U64("current-snapshot-index", snapshotter->index),
-             LOG_U64("current-applied-index", snapshotter->engine->applied),
-             LOG_U64("incoming-leader-snapshot-index", snapshot->index),
-             LOG_U64("incoming-leader-snapshot-term", snapshot->term));
+    log_info(
+        "applying snapshot",
+        LOG_U64("current-snapshot-index", snapshotter->index),
+        LOG_U64("current-applied-index", engine_applied(snapshotter->engine)),
+        LOG_U64("incoming-leader-snapshot-index", snapshot->index),
+        LOG_U64("incoming-leader-snapshot-term", snapshot->term));
     engine_work(snapshotter->engine, &in->work);
 }
 

@@ -51,8 +51,8 @@ static void purge(struct node_work *work)
     const struct purge *p = container_of(work, struct purge, work);
     struct errmsg msg;
 
-    if (wal_purge(p->snapshotter->engine->wal, p->snapshotter->config->max_wals,
-                  &msg) < 0)
+    if (wal_purge(engine_wal(p->snapshotter->engine),
+                  p->snapshotter->config->max_wals, &msg) < 0)
         log_warn("failed to remove old WAL segments",
                  LOG_STR("error", msg.text));
     purge_images(p->snapshotter, p->index);
@@ -68,7 +68,7 @@ void snapshotter_release_log(struct snapshotter *snapshotter, uint64_t index)
 {
     struct purge *p = mem_zalloc(sizeof(*p));
 
-    wal_release(snapshotter->engine->wal, index);
+    wal_release(engine_wal(snapshotter->engine), index);
     p->snapshotter = snapshotter;
     p->index = index;
     p->work.queue = NODE_QUEUE_CLEANUP;
@@ -104,8 +104,8 @@ static void snapshot_recorded(struct loop_task *task)
     struct snapshotter *snapshotter = job->snapshotter;
     uint64_t index = job->snapshot->index;
 
-    if (job->err == 0 && !snapshotter->engine->failed &&
-        snapshotter->engine->wal != NULL) {
+    if (job->err == 0 && !engine_has_failed(snapshotter->engine) &&
+        engine_has_wal(snapshotter->engine)) {
         snapshotter->index = index;
         snapshotter_release_log(snapshotter, index);
         log_info("saved snapshot record to the WAL",
@@ -141,16 +141,17 @@ static void snapshot_flushed(struct loop_task *task)
      * precede the latest configuration change. A skipped record is retried by a
      * later job. */
     if (job->err < 0 || engine_ends(snapshotter->engine) ||
-        snapshotter->engine->replacing || index <= snapshotter->index ||
+        engine_is_installing(snapshotter->engine) ||
+        index <= snapshotter->index ||
         index < snapshotter->members->conf_index ||
-        raft_term_at(snapshotter->engine->raft, index, &term) < 0) {
+        raft_term_at(engine_raft(snapshotter->engine), index, &term) < 0) {
         MARK_RARE("snapshot: record is postponed");
         snapshot_end(job);
         return;
     }
-    raft_status(snapshotter->engine->raft, &status);
+    raft_status(engine_raft(snapshotter->engine), &status);
     job->snapshot =
-        raft_snapshot_new(index, term, &snapshotter->engine->conf, NULL);
+        raft_snapshot_new(index, term, engine_conf(snapshotter->engine), NULL);
     job->hard_state =
         (struct raft_hard_state){status.term, status.vote, status.commit};
     job->wal.batch.snapshot = job->snapshot;
@@ -158,7 +159,7 @@ static void snapshot_flushed(struct loop_task *task)
     job->wal.batch.hard_state = &job->hard_state;
     job->wal.must_sync = true;
     job->wal.done = snapshot_written;
-    wal_writer_submit(snapshotter->engine->writer, &job->wal);
+    engine_submit_wal_job(snapshotter->engine, &job->wal);
 }
 
 /* Runs on the store's flush thread. */
@@ -198,10 +199,11 @@ static void flush_done(void *arg, int err)
  * sends an image of the store in its place. */
 static void set_snapshot(struct snapshotter *snapshotter)
 {
-    raft_set_snapshot(snapshotter->engine->raft,
-                      raft_snapshot_new(snapshotter->engine->applied,
-                                        snapshotter->engine->applied_term,
-                                        &snapshotter->engine->conf, NULL));
+    raft_set_snapshot(
+        engine_raft(snapshotter->engine),
+        raft_snapshot_new(engine_applied(snapshotter->engine),
+                          engine_applied_term(snapshotter->engine),
+                          engine_conf(snapshotter->engine), NULL));
 }
 
 static bool is_alone(const struct raft_conf_state *conf)
@@ -228,7 +230,7 @@ struct wal_keep snapshotter_log_limits(const struct snapshotter *snapshotter)
 
 static uint64_t usual_limit_bytes(const struct engine *engine)
 {
-    if (is_alone(&engine->conf))
+    if (is_alone(engine_conf(engine)))
         return ALONE_BYTES;
     return engine_lags_since_startup(engine) ? CATCH_UP_BYTES : CLUSTER_BYTES;
 }
@@ -246,7 +248,7 @@ static uint64_t lacking_limit_bytes(const struct node_config *config)
 static uint64_t first_by_bytes(const struct snapshotter *snapshotter)
 {
     const struct engine *engine = snapshotter->engine;
-    const struct raft *raft = engine->raft;
+    const struct raft *raft = engine_raft(engine);
     uint64_t max = usual_limit_bytes(engine);
     uint64_t first;
     uint64_t lacking;
@@ -265,7 +267,7 @@ static uint64_t first_by_bytes(const struct snapshotter *snapshotter)
 static uint64_t first_by_count(const struct engine *engine, uint64_t upto,
                                uint64_t keep)
 {
-    uint64_t first = raft_first_index(engine->raft);
+    uint64_t first = raft_first_index(engine_raft(engine));
 
     return upto > keep && upto - keep >= first + COMPACT_STEP ? upto - keep + 1
                                                               : first;
@@ -280,8 +282,8 @@ static void compact_memory(struct snapshotter *snapshotter)
     /* Entries after the flushed index stay in memory, because the next snapshot
      * record needs the term at that index. */
     uint64_t upto = store_flushed_index(snapshotter->domain->store);
-    if (upto > engine->applied)
-        upto = engine->applied;
+    if (upto > engine_applied(engine))
+        upto = engine_applied(engine);
     first = first_by_count(engine, upto, snapshotter->config->catchup_entries);
     /* Skip first_by_bytes if `held` decides the result anyway. That function
      * walks the entries beyond the limits, and millions of them can be held for
@@ -296,23 +298,24 @@ static void compact_memory(struct snapshotter *snapshotter)
         first = upto + 1;
     if (first > held)
         first = held;
-    else if (first > raft_first_index(engine->raft))
+    else if (first > raft_first_index(engine_raft(engine)))
         snapshotter->recipient = RAFT_NONE;
-    if (first <= raft_first_index(engine->raft))
+    if (first <= raft_first_index(engine_raft(engine)))
         return;
     set_snapshot(snapshotter);
-    (void)raft_compact(engine->raft, first - 1);
+    (void)raft_compact(engine_raft(engine), first - 1);
 }
 
 void snapshotter_check(struct snapshotter *snapshotter)
 {
     struct snapshot_job *job;
 
-    if (engine_ends(snapshotter->engine) || snapshotter->engine->replacing)
+    if (engine_ends(snapshotter->engine) ||
+        engine_is_installing(snapshotter->engine))
         return;
     compact_memory(snapshotter);
     if (snapshotter->under_way ||
-        snapshotter->engine->applied - snapshotter->index <
+        engine_applied(snapshotter->engine) - snapshotter->index <
             snapshotter->config->snapshot_count)
         return;
     job = mem_zalloc(sizeof(*job));

@@ -220,7 +220,7 @@ static void unlink_send(struct snapshot_send *s)
  * it. */
 static void free_if_over(struct snapshot_send *s)
 {
-    struct raft *raft = s->snapshotter->engine->raft;
+    struct raft *raft = engine_raft(s->snapshotter->engine);
 
     if (s->thread.running || s->with_peers)
         return;
@@ -248,7 +248,7 @@ static void send_begun(struct loop_task *task)
 
     if (engine_ends(snapshotter->engine) ||
         snapshotter->members->remote.peers == NULL ||
-        (snapshotter->engine->role != RAFT_LEADER && !s->for_repair)) {
+        (!engine_is_leader(snapshotter->engine) && !s->for_repair)) {
         /* Closing the read end fails the thread's writes. Otherwise the thread
          * would wait forever for a reader. */
         close_pipe_end(s);
@@ -260,7 +260,7 @@ static void send_begun(struct loop_task *task)
     health_report_encode(&(struct health_report){.image_bytes = s->image_bytes},
                          &s->message);
     if (s->for_repair)
-        s->message.log_term = snapshotter->engine->term;
+        s->message.log_term = engine_term(snapshotter->engine);
     s->with_peers = true;
     s->owed = false;
     peers_send_snapshot(snapshotter->members->remote.peers, &s->message,
@@ -301,7 +301,7 @@ void snapshotter_send(struct snapshotter *snapshotter,
      * it has been reported as failed. */
     if (s != NULL)
         s->owed = true;
-    if (s != NULL || snapshotter->engine->stopping ||
+    if (s != NULL || engine_is_stopping(snapshotter->engine) ||
         (!snapshotter_is_for_repair(message) &&
          snapshotter_postpone_send(snapshotter, message->to))) {
         raft_message_close(message);

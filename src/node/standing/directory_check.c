@@ -8,6 +8,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/log_rate.h"
+#include "chorad/base/metrics.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -18,7 +19,7 @@ static bool refresh_identity(struct standing *standing)
     struct identity *identity = &standing->identity;
     uint64_t revision = (uint64_t)mvcc_revision(standing->domain->mvcc);
     uint64_t unapplied =
-        raft_last_index(standing->engine->raft) - standing->engine->applied;
+        engine_last_index(standing->engine) - engine_applied(standing->engine);
     bool is_new = !standing_has_entry_from_leader(standing);
     bool changed = identity->revision != revision ||
                    identity->unapplied != unapplied ||
@@ -171,9 +172,9 @@ static void note_conflict(struct standing *standing,
     standing->founded_beside |=
         standing->refused_as_replaced && standing->started_empty &&
         standing->identity.origin == 1 &&
-        standing->engine->conf.voters.count <= 1 &&
+        engine_voter_count(standing->engine) <= 1 &&
         (mvcc_revision(standing->domain->mvcc) == 1 ||
-         clock_mono_ns() - standing->engine->leadership.opened_ns <
+         clock_mono_ns() - engine_started_ns(standing->engine) <
              FIRST_CONTACT_NS);
 }
 
@@ -241,8 +242,8 @@ void standing_check_identity(struct standing *standing)
         return;
     /* A founder learns of the other initial voters only when it applies the
      * first entries, so `founded_beside` may have been set too early. */
-    standing->founded_beside &= engine->conf.voters.count <= 1;
-    if (engine->role == RAFT_LEADER && standing->identity.history == 0 &&
+    standing->founded_beside &= engine_voter_count(engine) <= 1;
+    if (engine_is_leader(engine) && standing->identity.history == 0 &&
         standing_choose_first_history(standing))
         peers_probe_now(standing->remote->peers);
     if (standing->identity_changed || refresh_identity(standing))

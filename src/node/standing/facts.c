@@ -22,7 +22,7 @@ struct standing_facts standing_facts(const struct standing *standing)
         .is_copy = standing->is_copy,
         .refused_as_replaced = standing->refused_as_replaced,
         .has_no_history =
-            engine->raft != NULL && standing_has_no_history(standing),
+            engine_has_raft(engine) && standing_has_no_history(standing),
         .founded_alone =
             standing->founded_beside && engine_is_sole_voter(engine),
         .data_refusal = standing->data_refusal,
@@ -50,8 +50,8 @@ void standing_enforce(struct standing *standing)
     /* An exclusion is logged where it is found, together with its evidence. */
     if (verdict.refusal != NULL && !verdict.is_excluded)
         log_error("refusing clients", LOG_STR("reason", verdict.refusal));
-    if (verdict.is_excluded && standing->engine->raft != NULL)
-        raft_step_down(standing->engine->raft);
+    if (verdict.is_excluded && engine_has_raft(standing->engine))
+        raft_step_down(engine_raft(standing->engine));
 }
 
 const char *standing_refusal(const struct standing *standing)

@@ -15,7 +15,7 @@ int standing_note_force_flag(struct standing *standing, bool is_ignored,
     struct identity *identity = &standing->identity;
     bool maybe_copy = is_ignored && restarts && !identity->was_alone;
 
-    CHECK(standing->engine->raft == NULL);
+    CHECK(!engine_has_raft(standing->engine));
     if (identity->forced == is_ignored && !maybe_copy)
         return 0;
     identity->forced = is_ignored;
@@ -28,7 +28,7 @@ void standing_note_history_ends(struct standing *standing, uint64_t last_index)
 {
     struct identity *identity = &standing->identity;
 
-    CHECK(standing->engine->raft == NULL);
+    CHECK(!engine_has_raft(standing->engine));
     /* A restored member that has not run yet has no history id, and keeps the
      * parent that the restore recorded. */
     if (identity->history == 0)
@@ -40,7 +40,7 @@ void standing_note_history_ends(struct standing *standing, uint64_t last_index)
 
 int standing_begin_forcing(struct standing *standing, struct errmsg *msg)
 {
-    CHECK(standing->engine->raft == NULL);
+    CHECK(!engine_has_raft(standing->engine));
     standing->identity.wal_lost = true;
     return standing_save_identity(standing, msg);
 }
@@ -50,7 +50,7 @@ int standing_end_forcing(struct standing *standing, bool by_flag, uint64_t term,
 {
     struct identity *identity = &standing->identity;
 
-    CHECK(standing->engine->raft == NULL);
+    CHECK(!engine_has_raft(standing->engine));
     CHECK(standing->saved_identity.wal_lost);
     identity->wal_lost = false;
     identity->wal_unchecked = false;

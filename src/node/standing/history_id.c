@@ -33,7 +33,7 @@ void standing_choose_history(struct standing *standing, uint64_t term)
  * because other clusters may then have copies of this log. */
 static bool log_starts_at_origin(const struct standing *standing)
 {
-    const struct raft *raft = standing->engine->raft;
+    const struct raft *raft = engine_raft(standing->engine);
     uint64_t term;
 
     return standing->identity.origin != 0 &&
@@ -45,9 +45,9 @@ static bool log_starts_at_origin(const struct standing *standing)
  * random bits, which distinguish two foundings with the same flags. */
 static uint64_t hash_first_request(const struct engine *engine)
 {
-    for (uint64_t i = raft_first_index(engine->raft); i <= engine->applied;
-         i++) {
-        const struct raft_entry *entry = raft_entry_at(engine->raft, i);
+    for (uint64_t i = raft_first_index(engine_raft(engine));
+         i <= engine_applied(engine); i++) {
+        const struct raft_entry *entry = raft_entry_at(engine_raft(engine), i);
         uint8_t sum[SHA256_DIGEST_LENGTH];
 
         if (entry->term > 1 && entry->type == RAFT_ENTRY_NORMAL &&
@@ -67,7 +67,7 @@ bool standing_choose_first_history(struct standing *standing)
     if (id == 0)
         return false;
     standing->identity.first = true;
-    set_history(standing, id, standing->engine->term);
+    set_history(standing, id, engine_term(standing->engine));
     return true;
 }
 

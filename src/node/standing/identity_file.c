@@ -61,7 +61,7 @@ void standing_save_identity_later(struct standing *standing)
     struct identity_save *save;
 
     if (!standing->identity_changed || standing->saving_identity ||
-        standing->engine->stopping)
+        engine_is_stopping(standing->engine))
         return;
     standing->identity.saves++;
     save = mem_alloc(sizeof(*save));
@@ -131,7 +131,7 @@ int standing_load_identity(struct standing *standing, const char *wal_dir,
     bool changed;
     int err;
 
-    CHECK(standing->engine->raft == NULL);
+    CHECK(!engine_has_raft(standing->engine));
     standing->started_empty = mvcc_revision(standing->domain->mvcc) == 1;
     err = read_identity(standing, wal_dir, msg);
     if (err < 0 && err != ERR_NOTFOUND)

@@ -22,7 +22,7 @@ static void note_refusal_as_claim(struct standing *standing, uint64_t term,
                               : NULL;
 
     if (claim != NULL && claim->term == 0 &&
-        standing->engine->role != RAFT_LEADER)
+        !engine_is_leader(standing->engine))
         *claim = (struct claim){.term = term};
 }
 
@@ -32,7 +32,7 @@ static void note_refusal_as_claim(struct standing *standing, uint64_t term,
 static void refute_claims(struct standing *standing,
                           const struct raft_message *heartbeat)
 {
-    if (heartbeat->term < standing->engine->term)
+    if (heartbeat->term < engine_term(standing->engine))
         return;
     if (heartbeat->term <= standing->loss_claim.term)
         standing->loss_claim.term = 0;
@@ -71,7 +71,7 @@ void standing_check_claims(struct standing *standing)
         "the leader has seen this member acknowledge entries that its WAL "
         "lacks; its directory may have been put back from an older copy",
         LOG_U64("term", standing->loss_claim.term),
-        LOG_U64("last-index", raft_last_index(standing->engine->raft)));
+        LOG_U64("last-index", engine_last_index(standing->engine)));
 }
 
 /* The entry that publishes this startup's attributes follows every entry that
@@ -81,11 +81,11 @@ void standing_check_wal_is_complete(struct standing *standing)
 {
     const struct engine *engine = standing->engine;
 
-    if (!standing->identity.wal_unchecked || engine->raft == NULL)
+    if (!standing->identity.wal_unchecked || !engine_has_raft(engine))
         return;
     if (standing->complete_index == 0)
-        standing->complete_index = engine->applied;
-    if (raft_synced_index(engine->raft) < standing->complete_index)
+        standing->complete_index = engine_applied(engine);
+    if (raft_synced_index(engine_raft(engine)) < standing->complete_index)
         return;
     standing->identity.wal_unchecked = false;
     standing->identity_changed = true;

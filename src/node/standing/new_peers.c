@@ -38,7 +38,7 @@ static size_t count_reached(const struct standing *standing,
  * voters. */
 static bool reaches_majority(const struct standing *standing)
 {
-    const struct raft_ids *voters = &standing->engine->conf.voters;
+    const struct raft_ids *voters = engine_voters(standing->engine);
     const struct raft_ids *peers = &standing->remote->peer_ids;
 
     if (voters->count == 0 && standing->joins_unused_cluster)
@@ -49,7 +49,7 @@ static bool reaches_majority(const struct standing *standing)
 static void log_deferral(struct standing *standing, uint64_t from)
 {
     /* A member that has just started may not know the voters yet. */
-    if (standing->engine->conf.voters.count > 0 &&
+    if (engine_voter_count(standing->engine) > 0 &&
         log_rate_is_due(&standing->deferral_log_ns, clock_mono_ns(),
                         STANDING_LOG_EVERY_NS))
         log_warn("a new member has to wait, because too few voters are "
@@ -62,7 +62,7 @@ bool standing_defer_new_peer(struct standing *standing, uint64_t from,
 {
     const struct engine *engine = standing->engine;
 
-    if (engine->leader == RAFT_NONE &&
+    if (!engine_has_leader(engine) &&
         raft_ids_has(&standing->remote->peer_ids, from) &&
         identity_directory(&standing->identity, from) == 0 && peer->is_new) {
         /* The set is emptied regularly, so that stopped peers leave it. */

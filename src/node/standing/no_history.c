@@ -18,7 +18,7 @@
 
 bool standing_has_entry_from_leader(const struct standing *standing)
 {
-    const struct raft *raft = standing->engine->raft;
+    const struct raft *raft = engine_raft(standing->engine);
     uint64_t term;
 
     return raft_term_at(raft, raft_last_index(raft), &term) == 0 && term > 1;
@@ -34,8 +34,8 @@ static bool is_log_unused(const struct standing *standing)
 {
     const struct engine *engine = standing->engine;
 
-    return standing->identity.origin <= 1 && engine->applied_term <= 1 &&
-           raft_last_index(engine->raft) == engine->applied &&
+    return standing->identity.origin <= 1 && engine_applied_term(engine) <= 1 &&
+           engine_last_index(engine) == engine_applied(engine) &&
            mvcc_revision(standing->domain->mvcc) == 1;
 }
 
@@ -55,7 +55,7 @@ bool standing_has_no_history(const struct standing *standing)
 {
     const struct identity *identity = &standing->identity;
 
-    return raft_last_index(standing->engine->raft) == 0 ||
+    return engine_last_index(standing->engine) == 0 ||
            is_log_unused(standing) ||
            (identity->history == 0 && identity->origin == 0);
 }

@@ -215,8 +215,8 @@ void standing_check_own_url(struct standing *standing)
     if (self == NULL || peers->count == 0) {
         /* If all entries are applied and there is no peer, this process cannot
          * affect another member. */
-        if (self != NULL && standing->engine->applied ==
-                                raft_last_index(standing->engine->raft))
+        if (self != NULL && engine_applied(standing->engine) ==
+                                engine_last_index(standing->engine))
             confirm_original(standing, standing->identity.forced);
         else if (!engine_has_committed(standing->engine))
             end_own_url_wait(standing);

@@ -168,9 +168,9 @@ static void accept_at_url(struct peer_process *peer, uint64_t process_id)
 {
     const struct engine *engine = peer->standing->engine;
 
-    if (peer->is_elsewhere && engine->raft != NULL)
-        raft_lower_match(engine->raft, peer->member_id,
-                         engine->term == peer->term ? peer->match : 0);
+    if (peer->is_elsewhere && engine_has_raft(engine))
+        raft_lower_match(engine_raft(engine), peer->member_id,
+                         engine_term(engine) == peer->term ? peer->match : 0);
     peer->is_elsewhere = false;
     accept_process(peer, process_id);
 }
@@ -181,8 +181,8 @@ static void accept_elsewhere(struct peer_process *peer, uint64_t process_id)
 
     if (!peer->is_elsewhere) {
         peer->is_elsewhere = true;
-        peer->term = engine->term;
-        peer->match = raft_match(engine->raft, peer->member_id);
+        peer->term = engine_term(engine);
+        peer->match = raft_match(engine_raft(engine), peer->member_id);
     }
     log_info(
         "accepted a member that did not respond at its registered peer URL",
@@ -224,7 +224,7 @@ static void on_process_named(struct peers_call *call, int err, unsigned status,
 
     peer->claimant = 0;
     if (err == ERR_STOPPED || err == ERR_NOTFOUND ||
-        standing->engine->raft == NULL || standing->remote->peers == NULL)
+        !engine_has_raft(standing->engine) || standing->remote->peers == NULL)
         return;
     if (at_url != 0) {
         if (at_url != claimant)

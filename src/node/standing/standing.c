@@ -1,6 +1,8 @@
 /* Creates the standing, and runs its checks on every tick. */
 #include "internal.h"
 
+#include "chorad/base/metrics.h"
+
 #include "chorad/base/check.h"
 
 #include <stdlib.h>

@@ -71,7 +71,7 @@ bool boot_is_interrupted_join(const struct boot *boot)
 {
     return boot->startup->config->follows_restores &&
            startup_is(&boot->facts, WAL_NONE) &&
-           boot->startup->engine->wal != NULL && boot->identity.n > 0 &&
+           engine_has_wal(boot->startup->engine) && boot->identity.n > 0 &&
            boot->identity.origin != 1;
 }
 

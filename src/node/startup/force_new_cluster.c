@@ -35,15 +35,16 @@ static int conf_at_end(const struct startup *startup,
                        const struct wal_contents *log, uint64_t applied,
                        struct raft_conf_state *conf, struct errmsg *msg)
 {
+    const struct raft_conf_state *stored = engine_conf(startup->engine);
     struct wal_visit visit = {.after = applied,
                               .only_changes = true,
                               .entry = change_conf,
                               .arg = conf};
 
-    for (size_t i = 0; i < startup->engine->conf.voters.count; i++)
-        raft_ids_add(&conf->voters, startup->engine->conf.voters.ids[i]);
-    for (size_t i = 0; i < startup->engine->conf.learners.count; i++)
-        raft_ids_add(&conf->learners, startup->engine->conf.learners.ids[i]);
+    for (size_t i = 0; i < stored->voters.count; i++)
+        raft_ids_add(&conf->voters, stored->voters.ids[i]);
+    for (size_t i = 0; i < stored->learners.count; i++)
+        raft_ids_add(&conf->learners, stored->learners.ids[i]);
     return wal_contents_visit(log, &visit, msg);
 }
 
@@ -148,9 +149,8 @@ static int save_forced(struct startup *startup, const struct wal_contents *log,
         .entry_count = log->entry_count - from,
         .hard_state = &log->hard_state,
     };
-    int err = wal_append(startup->engine->wal, &batch, msg);
 
-    return err == 0 ? wal_sync(startup->engine->wal, msg) : err;
+    return engine_write_wal(startup->engine, &batch, msg);
 }
 
 static int remove_others(struct startup *startup, struct wal_contents *log,

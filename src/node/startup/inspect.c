@@ -141,7 +141,7 @@ void boot_remove_new_store(const struct boot *boot)
 
     /* Without the open store, this process does not have its lock. */
     if (!boot->lacked_store || startup->domain->store == NULL ||
-        startup->engine->raft != NULL)
+        engine_has_raft(startup->engine))
         return;
     store_consistent_index(startup->domain->store, &index, &term);
     if (index > 0)
@@ -335,8 +335,8 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
                        "to the WAL's location, or remove the member and add it "
                        "again",
                        startup->config->data_dir, startup->wal_dir);
-    err = wal_open(&startup->engine->wal, startup->wal_dir, &options,
-                   &boot->log, msg);
+    err = engine_open_wal(startup->engine, startup->wal_dir, &options,
+                          &boot->log, msg);
     /* Read the identity even if the WAL is damaged. It has the history id, and
      * records whether --force-new-cluster must be ignored. */
     if (err == ERR_CORRUPT)

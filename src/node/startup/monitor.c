@@ -83,7 +83,7 @@ static void gather_store(struct monitor *monitor, struct startup_facts *facts)
     const struct damage *damage = monitor->startup->damage;
 
     if (atomic_load(&damage->store_failed)) {
-        monitor->startup->engine->halted = true;
+        engine_halt(monitor->startup->engine);
         if (monitor->unusable_repair == 0)
             monitor->unusable_repair = startup_repair_fact(damage);
         startup_set(facts, STORE_UNUSABLE);
@@ -149,8 +149,7 @@ static void on_offer(struct ask_all *ask, uint64_t id, int err, unsigned status,
      * connected peers count as sound. */
     if ((status == CLUSTER_OFFER_READY || offers_nothing) &&
         peers_active_since(members->remote.peers, id) != 0) {
-        monitor->sound_voters +=
-            raft_ids_has(&members->engine->conf.voters, id);
+        monitor->sound_voters += engine_has_voter(members->engine, id);
         if (offers_nothing)
             response.peers = PEERS_REFUSING;
     }
@@ -168,8 +167,8 @@ static void on_offers_ended(struct ask_all *ask)
                    !startup_is(&monitor->asked_with, WAL_BEHIND);
 
     monitor->report.quorum =
-        in_raft ? engine->leader != RAFT_NONE &&
-                      monitor->sound_voters > engine->conf.voters.count / 2
+        in_raft ? engine_has_leader(engine) &&
+                      monitor->sound_voters > engine_voter_count(engine) / 2
                 : monitor->any_leader;
     monitor->report_ends_ns = clock_mono_ns() + REPORT_LIFETIME_NS;
     free(monitor->request);
@@ -216,7 +215,7 @@ static void on_handed_over(struct node_transfer *transfer)
     const struct startup *startup = monitor->startup;
 
     monitor->handing_over = false;
-    if (!monitor->ending || !startup->engine->halted)
+    if (!monitor->ending || !engine_is_halted(startup->engine))
         return;
     startup->config->restart(startup->config->arg, false);
     engine_fail(startup->engine, "using the store", err_text(ERR_CORRUPT));
@@ -240,7 +239,7 @@ static void restart_member(struct monitor *monitor)
 
     CHECK(!monitor->ending);
     monitor->ending = true;
-    if (monitor->startup->engine->halted)
+    if (engine_is_halted(monitor->startup->engine))
         give_up_leadership(monitor);
     else
         config->restart(config->arg, true);
@@ -252,12 +251,12 @@ static void request_repair(struct monitor *monitor)
 
     if (damage_request_repair(
             startup->damage,
-            startup->engine->halted
+            engine_is_halted(startup->engine)
                 ? "a page is damaged, or an entry met damage"
                 : "a record is damaged, or the hash differs from "
                   "the majority's"))
         restart_member(monitor);
-    else if (startup->engine->halted)
+    else if (engine_is_halted(startup->engine))
         monitor->unusable_repair = REPAIR_FAILED;
 }
 

@@ -22,8 +22,7 @@ static int remove_empty_wal(struct startup *startup, struct errmsg *msg)
                        "cluster or member: remove the directory",
                        config->wal_dir != NULL ? config->wal_dir
                                                : config->data_dir);
-    (void)wal_close(startup->engine->wal, NULL);
-    startup->engine->wal = NULL;
+    engine_abandon_wal(startup->engine);
     return wal_remove(startup->wal_dir, msg);
 }
 
@@ -38,7 +37,7 @@ static int create_wal(struct boot *boot, struct errmsg *msg)
     int err = 0;
 
     CHECK(!boot_has_data(boot));
-    if (startup->engine->wal != NULL) {
+    if (engine_has_wal(startup->engine)) {
         if (ids->node_id == boot->start->self &&
             ids->cluster_id == boot->start->cluster_id &&
             !startup_is(&boot->facts, PEERS_RESTORED))
@@ -49,8 +48,8 @@ static int create_wal(struct boot *boot, struct errmsg *msg)
     if (err == 0)
         err = standing_drop_identity(startup->wal_dir, msg);
     return err < 0 ? err
-                   : wal_create(&startup->engine->wal, startup->wal_dir,
-                                &options, ids, msg);
+                   : engine_create_wal(startup->engine, startup->wal_dir,
+                                       &options, ids, msg);
 }
 
 /* A member cannot apply the entries of a newer cluster (source: etcd's
@@ -95,10 +94,10 @@ static int load_member(struct boot *boot, enum startup_action action,
     uint64_t id = boot->log.metadata.node_id;
     int err = 0;
 
-    startup->engine->config.member_id = id;
     startup->domain->member_id = id;
     startup->domain->cluster_id = boot->log.metadata.cluster_id;
-    startup->engine->conf = cluster_raft_conf(startup->domain->cluster);
+    engine_set_membership(startup->engine, id,
+                          cluster_raft_conf(startup->domain->cluster));
     if (action == ACTION_REJOIN)
         err = rejoin_activate(startup->rejoin, id, msg);
     /* A lost store is rebuilt from the WAL, so no store shows whether the WAL
@@ -164,7 +163,7 @@ static void log_member_start(const struct boot *boot)
         LOG_HEX("history-id", identity->history),
         LOG_HEX("directory-id",
                 identity_directory(identity, domain->member_id)),
-        LOG_U64("applied-index", boot->startup->engine->applied),
+        LOG_U64("applied-index", engine_applied(boot->startup->engine)),
         LOG_U64("entries-in-log", boot->log.skipped + boot->log.entry_count),
         LOG_I64("revision", mvcc_revision(domain->mvcc)));
     if (identity->wal_unchecked)
@@ -200,7 +199,7 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
     struct startup *startup = boot->startup;
     int err = check_cluster_version(startup->domain, msg);
 
-    CHECK(startup->engine->raft == NULL);
+    CHECK(!engine_has_raft(startup->engine));
     CHECK(startup_is(&boot->facts, STORE_SOUND));
     if (startup_is(&boot->facts, WAL_BEHIND))
         CHECK(action == ACTION_FORCE || action == ACTION_RECOVER);
@@ -231,11 +230,12 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
     if (err < 0)
         return err;
     startup->snapshotter->index = boot->log.snapshot.index;
-    startup->engine->config.min_campaign_term = boot_first_term(boot, action);
     err = engine_open_raft(startup->engine, &boot->log, boot->applied,
-                           boot->applied_term, msg);
+                           boot->applied_term, boot_first_term(boot, action),
+                           msg);
     if (err == 0 && action == ACTION_FOUND)
-        err = bootstrap_log(startup->engine->raft, &boot->start->list, msg);
+        err = bootstrap_log(engine_raft(startup->engine), &boot->start->list,
+                            msg);
     if (err == 0)
         log_member_start(boot);
     if (err == 0 && action == ACTION_RUN && startup->config->initial_check &&

@@ -148,7 +148,7 @@ int startup_recover(struct startup *startup, struct wal_contents *log,
     log_warn("carrying out the plan of `chorad recover apply`",
              LOG_STR("path", path.text));
     if (err == 0)
-        err = check_plan_fits_log(plan, log, &startup->engine->conf, msg);
+        err = check_plan_fits_log(plan, log, engine_conf(startup->engine), msg);
     if (err < 0)
         err_wrap(msg, err,
                  "cannot carry out the recovery; delete %s, and run `chorad "

@@ -79,11 +79,11 @@ static int record_snapshot_at(struct startup *startup, struct wal_position last,
     int err;
 
     snapshot = raft_snapshot_new(last.index, last.term, &conf, NULL);
-    err = wal_append(startup->engine->wal,
-                     &(struct wal_batch){.snapshot = snapshot}, msg);
+    err = engine_write_wal(startup->engine,
+                           &(struct wal_batch){.snapshot = snapshot}, msg);
     raft_snapshot_unref(snapshot);
     raft_conf_state_close(&conf);
-    return err == 0 ? wal_sync(startup->engine->wal, msg) : err;
+    return err;
 }
 
 int startup_bump_revision(struct startup *startup,

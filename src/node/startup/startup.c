@@ -109,12 +109,11 @@ static int clear_for_rejoin(struct boot *boot, struct errmsg *msg)
 
     if (err < 0)
         return err;
-    CHECK(startup->engine->raft == NULL);
+    CHECK(!engine_has_raft(startup->engine));
     if (boot_has_data(boot))
         CHECK(startup_is(&boot->facts, QUORUM_YES) ||
               startup_is(&boot->facts, PEERS_RESTORED));
-    (void)wal_close(startup->engine->wal, NULL);
-    startup->engine->wal = NULL;
+    engine_abandon_wal(startup->engine);
     domain_close(startup->domain);
     *startup->domain = (struct domain){0};
     if (boot_has_data(boot) && startup_is(&boot->facts, PEERS_RESTORED))
@@ -147,7 +146,7 @@ static int begin_rejoin(struct boot *boot, const struct startup_row *row,
         err = report_to_rejoin(&boot->report, config, boot->start, msg);
     if (err < 0)
         return err;
-    if (boot_has_data(boot) || boot->startup->engine->wal != NULL) {
+    if (boot_has_data(boot) || engine_has_wal(boot->startup->engine)) {
         log_warn("restarting to rejoin the cluster",
                  LOG_STR("reason", row->reason),
                  LOG_STR("local-data", boot->cause.text));

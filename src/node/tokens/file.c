@@ -166,8 +166,7 @@ void token_file_check(struct token_file *file, uint64_t now_ns)
         return;
     /* A member that has caught up has passed every revision of its own history.
      * Whatever still waits belongs to entries that a recovery has discarded. */
-    if (file->awaiting.len > 0 &&
-        atomic_load(&file->engine->status.stage) == NODE_SERVING)
+    if (file->awaiting.len > 0 && engine_is_serving(file->engine))
         end_token_restore(file);
     if (!auth_enabled(file->auth) || file->is_working ||
         now_ns - file->worked_ns < tokens_interval_ns(file->auth))

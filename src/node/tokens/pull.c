@@ -44,8 +44,8 @@ static bool pulls_tokens(const struct token_pulls *pulls)
 {
     const struct remote *remote = pulls->remote;
 
-    return !remote->engine->stopping &&
-           atomic_load(&remote->engine->status.stage) == NODE_SERVING &&
+    return !engine_is_stopping(remote->engine) &&
+           engine_is_serving(remote->engine) &&
            auth_enabled(remote->domain->auth) &&
            auth_token_ttl_ns(remote->domain->auth) > 0;
 }
@@ -70,7 +70,7 @@ static uint64_t token_waits_settled_ns(const struct token_pulls *pulls,
 {
     const struct remote *remote = pulls->remote;
     uint64_t all_ns = UINT64_MAX;
-    uint64_t any_ns = remote->engine->conf.voters.count > 1 ? 0 : UINT64_MAX;
+    uint64_t any_ns = engine_voter_count(remote->engine) > 1 ? 0 : UINT64_MAX;
 
     if (!pulls_tokens(pulls))
         return UINT64_MAX;

@@ -61,7 +61,7 @@ static void put_segment(void *arg)
 static bool run_clone(const struct life *leader)
 {
     const struct node *node = leader->node;
-    uint64_t applied = node->engine.applied;
+    uint64_t applied = engine_applied(node->engine);
     struct backup_envelope segment = {
         .object = {.kind = BACKUP_SEGMENT,
                    .history = standing_identity(node->standing)->history,
@@ -69,12 +69,12 @@ static bool run_clone(const struct life *leader)
                    .last = applied + sim_between(1, 2),
                    .revision = (uint64_t)mvcc_revision(node->domain.mvcc),
                    .time_ms = timeline_latest_ms()},
-        .term = node->engine.term + 1,
+        .term = engine_term(node->engine) + 1,
     };
 
     sim_say("a clone writes %s", backup_name_of(&segment.object).text);
     CHECK(run_task(auditor, put_segment, &segment));
-    return member_leader() == leader && node->engine.applied == applied;
+    return member_leader() == leader && engine_applied(node->engine) == applied;
 }
 
 /* ---- the cluster ---- */

@@ -29,7 +29,8 @@ static void add_machine(struct moment *m, unsigned slot)
         m->earliest_ms = wall_ms;
     m->latest_ms = sim_max(m->latest_ms, wall_ms);
     if (life != NULL && life->up)
-        m->applied_max = sim_max(m->applied_max, life->node->engine.applied);
+        m->applied_max =
+            sim_max(m->applied_max, engine_applied(life->node->engine));
 }
 
 void timeline_record(void)
@@ -39,7 +40,8 @@ void timeline_record(void)
         .earliest_ms = UINT64_MAX,
         .latest_ms = moment_count > 0 ? moments[moment_count - 1].latest_ms : 0,
         .applied_max = rules_committed(),
-        .leader_applied = leader != NULL ? leader->node->engine.applied : 0,
+        .leader_applied =
+            leader != NULL ? engine_applied(leader->node->engine) : 0,
         .elections = rules_elections(),
     };
 

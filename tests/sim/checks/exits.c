@@ -44,7 +44,7 @@ void exits_note_decision(const struct startup_facts *facts,
 void exits_note_wal_damage(const struct member *m)
 {
     if (m->life != NULL &&
-        (!m->life->up || m->life->node->engine.replay.active))
+        (!m->life->up || engine_is_replaying(m->life->node->engine)))
         damaged_readers[m->slot] = m->life;
 }
 

@@ -80,7 +80,7 @@ static void on_read(struct node_barrier *barrier)
 static void start_attempt(void *arg)
 {
     struct attempt *attempt = arg;
-    struct engine *engine = &attempt->node->engine;
+    struct engine *engine = attempt->node->engine;
 
     /* The message is valid only while its probe runs. */
     if (attempt->probe != current_probe) {
@@ -89,7 +89,7 @@ static void start_attempt(void *arg)
         attempt->read.done = on_read;
         node_barrier(attempt->node, &attempt->read);
     } else {
-        engine->hooks->authorize(engine->arg, &attempt->write.request);
+        engine_authorize(engine, &attempt->write);
         engine_propose_awaited(engine, &attempt->write, attempt->kind,
                                attempt->message, on_written);
     }

@@ -199,7 +199,7 @@ static void promise_vote(const struct life *life, uint64_t term, uint64_t vote)
 {
     struct directory *d = directory_of(life);
     struct promise *p = &d->promise;
-    uint64_t last_index = raft_last_index(life->node->engine.raft);
+    uint64_t last_index = engine_last_index(life->node->engine);
 
     SIM_RULE(
         last_index >= last_run[life->slot].owed,
@@ -288,20 +288,20 @@ void promises_booted(const struct life *life)
     struct directory *d = directory_of(life);
     struct file *wal_dir = disk_find(volume_wal_dir(life->slot));
     const struct promise *p = &d->promise;
-    uint64_t last_index = raft_last_index(life->node->engine.raft);
+    uint64_t last_index = engine_last_index(life->node->engine);
     struct raft_status st;
 
     if (clone_is(life))
         return;
     if (d != last_run[life->slot].directory)
         last_run[life->slot].flushed = last_run[life->slot].owed = 0;
-    raft_status(life->node->engine.raft, &st);
+    raft_status(engine_raft(life->node->engine), &st);
     SIM_RULE(last_index >= last_run[life->slot].flushed,
              "%u starts with a log up to %" PRIu64
              ", although its store had reached %" PRIu64,
              life->slot, last_index, last_run[life->slot].flushed);
     if (wal_dir->forgetful)
-        forget(d, life->node->engine.raft, &st);
+        forget(d, engine_raft(life->node->engine), &st);
     wal_dir->forgetful = false;
     SIM_RULE(st.term >= p->term,
              "%u has been in term %" PRIu64 ", now knows of %" PRIu64,
@@ -317,7 +317,7 @@ void promises_booted(const struct life *life)
 void promises_served(const struct life *life)
 {
     SIM_RULE(rules_have_ended() ||
-                 life->node->engine.applied >=
+                 engine_applied(life->node->engine) >=
                      directory_of(life)->committed_before ||
                  promises_were_forgotten(life),
              "%u serves clients from a new directory that has not caught up",
@@ -366,7 +366,7 @@ void promises_excuse_lost_entry(const struct life *life, uint64_t term,
 {
     struct raft_status st;
 
-    raft_status(life->node->engine.raft, &st);
+    raft_status(engine_raft(life->node->engine), &st);
     for (const struct directory *d = directories;
          d < directories + directory_count; d++)
         for (const struct vote *v = d->votes; v != NULL; v = v->earlier)

@@ -271,7 +271,7 @@ static bool heard_it(uint64_t id, uint64_t leader, uint64_t term,
         heard[life->slot].since_ns + ANSWERS_NS >= since_ns ||
         heard[life->slot].last_ns + BREAK_NS < sim.now_ns)
         return false;
-    raft_status(life->node->engine.raft, &st);
+    raft_status(engine_raft(life->node->engine), &st);
     /* A leader whose messages arrive, but that gets no answers, steps down. */
     return st.term == term && (id != leader || st.role == RAFT_LEADER);
 }
@@ -295,7 +295,7 @@ static void check_unseated(const struct life *life,
     /* The clone's pre-vote counts although its original hears the leader. */
     if (clone_stands_in())
         return;
-    voters = &raft_conf_state(leads->node->engine.raft)->voters;
+    voters = &raft_conf_state(engine_raft(leads->node->engine))->voters;
     /* What it sent before it was removed still arrives, but isn't listened to. */
     if (!raft_ids_has(voters, leader))
         return;
@@ -402,7 +402,8 @@ static void check_rule(const struct life *life, const struct raft_status *st)
     uint64_t term;
 
     SIM_RULE(seen[life->slot].led != st->term || *before >= st->commit ||
-                 raft_term_at(life->node->engine.raft, st->commit, &term) < 0 ||
+                 raft_term_at(engine_raft(life->node->engine), st->commit,
+                              &term) < 0 ||
                  term == st->term,
              "%u, leading in term %" PRIu64 ", commits up to %" PRIu64
              ", an entry of term %" PRIu64,
@@ -423,7 +424,7 @@ static bool has_committed_entry(const struct raft *raft, uint64_t index)
 static void check_leader(const struct life *life, const struct raft_status *st)
 {
     struct raft_progress_status progress[16];
-    size_t n = raft_progress(life->node->engine.raft, progress, 16);
+    size_t n = raft_progress(engine_raft(life->node->engine), progress, 16);
     uint64_t *leader = &leaders[st->term];
     uint64_t term;
 
@@ -454,11 +455,11 @@ static void check_leader(const struct life *life, const struct raft_status *st)
     while (index > 0 && committed_at(index)->in_term >= st->term)
         index--;
     if (index == 0 ||
-        (raft_term_at(life->node->engine.raft, index, &term) == 0 &&
+        (raft_term_at(engine_raft(life->node->engine), index, &term) == 0 &&
          term == committed_at(index)->term))
         return;
     /* Later entries may have been committed by another membership. */
-    while (!has_committed_entry(life->node->engine.raft, index - 1))
+    while (!has_committed_entry(engine_raft(life->node->engine), index - 1))
         index--;
     promises_excuse_lost_entry(life, committed_at(index)->term, index);
     sim_fail("%u leads in term %" PRIu64
@@ -470,13 +471,13 @@ static void check_committed(const struct life *life,
                             const struct raft_status *st)
 {
     uint64_t *at = &seen[life->slot].commit;
-    uint64_t first = raft_first_index(life->node->engine.raft);
+    uint64_t first = raft_first_index(engine_raft(life->node->engine));
 
     if (*at + 1 < first)
         *at = first - 1;
     while (*at < st->commit) {
         const struct raft_entry *e =
-            raft_entry_at(life->node->engine.raft, *at + 1);
+            raft_entry_at(engine_raft(life->node->engine), *at + 1);
         if (e == NULL)
             return;
         struct committed *c = committed_at(e->index);
@@ -512,25 +513,25 @@ static void check_applied(const struct life *life)
     struct committed *c;
     int64_t revision;
 
-    if (seen[life->slot].applied == node->engine.applied)
+    if (seen[life->slot].applied == engine_applied(node->engine))
         return;
-    seen[life->slot].applied = node->engine.applied;
-    c = committed_at(node->engine.applied);
+    seen[life->slot].applied = engine_applied(node->engine);
+    c = committed_at(engine_applied(node->engine));
     revision = mvcc_revision(node->domain.mvcc);
     SIM_RULE(c->revision == 0 || c->revision == revision,
              "%u is at revision %" PRId64 " after entry %" PRIu64
              ", others were at %" PRId64,
-             life->slot, revision, node->engine.applied, c->revision);
+             life->slot, revision, engine_applied(node->engine), c->revision);
     c->revision = revision;
     /* The entries of term 1 name the founders. Those know each other from the
      * beginning; who joins learns of one after the other. */
-    if (node->engine.applied_term <= 1)
+    if (engine_applied_term(node->engine) <= 1)
         return;
-    uint64_t conf = conf_hash(raft_conf_state(node->engine.raft));
+    uint64_t conf = conf_hash(raft_conf_state(engine_raft(node->engine)));
     SIM_RULE(c->conf == 0 || c->conf == conf,
              "%u has another configuration after entry %" PRIu64
              " than the others",
-             life->slot, node->engine.applied);
+             life->slot, engine_applied(node->engine));
     c->conf = conf;
 }
 
@@ -539,13 +540,14 @@ void rules_step(struct life *life)
     struct raft_status st;
 
     if (!one_history || life == NULL || life->dead || !life->up ||
-        life->node->engine.raft == NULL || life->node->engine.failed)
+        !engine_has_raft(life->node->engine) ||
+        engine_has_failed(life->node->engine))
         return;
     if (seen[life->slot].life != life) {
         memset(&seen[life->slot], 0, sizeof(seen[0]));
         seen[life->slot].life = life;
     }
-    raft_status(life->node->engine.raft, &st);
+    raft_status(engine_raft(life->node->engine), &st);
     if (may_found_alone(life->slot) &&
         (standing_facts(life->node->standing).awaits_founders ||
          standing_facts(life->node->standing).awaits_admission) &&
@@ -556,7 +558,7 @@ void rules_step(struct life *life)
     check_committed(life, &st);
     check_applied(life);
     member_at(life->slot)->has_synced_entry |=
-        raft_synced_index(life->node->engine.raft) >
+        raft_synced_index(engine_raft(life->node->engine)) >
         member_settings.first_members;
     promises_step(life);
     sizes_step(life);

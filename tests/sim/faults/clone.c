@@ -141,7 +141,7 @@ static void check_original(const struct life *life,
         return;
     SIM_RULE(
         m->type != RAFT_MSG_HEARTBEAT || copy.original->was_harmed ||
-            m->commit <= raft_last_index(life->node->engine.raft),
+            m->commit <= engine_last_index(life->node->engine),
         "%u is displaced by its clone, which has acknowledged index %" PRIu64,
         life->slot, m->commit);
 }

@@ -34,7 +34,7 @@ static void check_promises(const struct lessor *lessor, uint64_t now_ns)
     struct history h = client_history();
 
     if (!lessor->primary || rules_have_ended() ||
-        sim.life->node->engine.term != rules_latest_led_term())
+        engine_term(sim.life->node->engine) != rules_latest_led_term())
         return;
     for (size_t i = 0; i < h.renewal_count; i++) {
         const struct history_renewal *r = &h.renewals[i];

@@ -70,11 +70,12 @@ static int64_t revision_of(const struct member *m)
 /* A lower bound: each entry that was applied before its sync adds at most one revision. */
 static int64_t synced_revision_of(const struct member *m)
 {
-    const struct engine *engine = &m->life->node->engine;
-    uint64_t synced = raft_synced_index(engine->raft);
+    const struct engine *engine = m->life->node->engine;
+    uint64_t synced = raft_synced_index(engine_raft(engine));
 
-    return revision_of(m) -
-           (engine->applied > synced ? (int64_t)(engine->applied - synced) : 0);
+    return revision_of(m) - (engine_applied(engine) > synced
+                                 ? (int64_t)(engine_applied(engine) - synced)
+                                 : 0);
 }
 
 /* Selects the keys that neither the ledger nor an expiring lease changes. */
@@ -177,7 +178,7 @@ static const char *survivor_is_not_serving(const struct disaster *d)
     const struct life *life = member_life(d->survivor->slot);
 
     return life != NULL && node_has_caught_up(life->node) &&
-                   life->node->engine.leader != RAFT_NONE
+                   engine_has_leader(life->node->engine)
                ? NULL
                : "the survivor does not serve";
 }

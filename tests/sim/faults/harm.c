@@ -87,8 +87,7 @@ static bool may_still_be_counted(const struct member *gone)
         const struct life *life = member_life(i);
 
         if (member_counts(member_at(i)) &&
-            (life == NULL ||
-             raft_ids_has(&life->node->engine.conf.voters, gone->id)))
+            (life == NULL || engine_has_voter(life->node->engine, gone->id)))
             return true;
     }
     return false;
@@ -166,9 +165,9 @@ static bool has_recovered(const struct member *m)
            node_has_caught_up(life->node) && node_refusal(life->node) == NULL &&
            !standing_facts(life->node->standing).loss_suspected &&
            !standing_saved_identity(life->node->standing)->wal_unchecked &&
-           life->node->engine.applied ==
-               raft_last_index(leader->node->engine.raft) &&
-           raft_ids_has(&leader->node->engine.conf.voters, m->id) &&
+           engine_applied(life->node->engine) ==
+               engine_last_index(leader->node->engine) &&
+           engine_has_voter(leader->node->engine, m->id) &&
            !disk_is_damaged(volume_wal_dir(m->slot));
 }
 

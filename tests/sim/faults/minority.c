@@ -83,8 +83,8 @@ static void step_down(void *arg)
 {
     const struct life *leader = arg;
 
-    raft_step_down(leader->node->engine.raft);
-    engine_pump(&leader->node->engine);
+    raft_step_down(engine_raft(leader->node->engine));
+    engine_pump(leader->node->engine);
 }
 
 static void keep_transferring(void *arg)
@@ -160,18 +160,18 @@ static void advance_lease_clock(void *arg)
     if (!lease_clock.runs)
         return;
     sim_at(LEASE_CLOCK_NS, NULL, advance_lease_clock, arg);
-    if (leader == NULL || leader->node->engine.term < lease_clock.term)
+    if (leader == NULL || engine_term(leader->node->engine) < lease_clock.term)
         return;
     lease_clock.led_ns += LEASE_CLOCK_NS;
-    if (leader->node->engine.term == lease_clock.term)
+    if (engine_term(leader->node->engine) == lease_clock.term)
         return;
     if ((!lease_clock.passes_on ||
-         leader->node->engine.term != lease_clock.term + 1) &&
+         engine_term(leader->node->engine) != lease_clock.term + 1) &&
         lease_clock.restarts++ < LEASE_RESTARTS_MAX)
         lease_clock.led_ns = 0;
     lease_clock.passes_on =
         is_healthy(leader) && !(steps_down && lease_clock.term == 0);
-    lease_clock.term = leader->node->engine.term;
+    lease_clock.term = engine_term(leader->node->engine);
 }
 
 static void check_leases_end(unsigned ttl_s)
@@ -197,7 +197,7 @@ static void check_leases_end(unsigned ttl_s)
  * which the phase does not allow for. */
 static bool find_voters(const struct life *leader)
 {
-    const struct raft_ids *ids = &leader->node->engine.conf.voters;
+    const struct raft_ids *ids = engine_voters(leader->node->engine);
 
     for (unsigned slot = 0; slot < SIM_SLOTS; slot++) {
         const struct member *m = member_at(slot);

@@ -246,7 +246,7 @@ static void begin_defragmentation(void *arg)
     *d = (struct defragmentation){
         {.run = defragment, .done = defragmented, .queue = NODE_QUEUE_STORE},
         life->node->domain.store};
-    engine_work(&life->node->engine, &d->work);
+    engine_work(life->node->engine, &d->work);
 }
 
 static void compact_now(void *arg);

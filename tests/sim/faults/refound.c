@@ -67,7 +67,7 @@ static void check_apart(unsigned slot)
                  "%u has data of the first history", slot);
         return;
     }
-    SIM_RULE(life->node->engine.leader == RAFT_NONE,
+    SIM_RULE(!engine_has_leader(life->node->engine),
              "%u has a leader although its majority is lost", slot);
 }
 

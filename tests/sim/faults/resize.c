@@ -133,7 +133,7 @@ static void continue_change(void *arg)
     if (rules_have_ended())
         return;
     if (plan.member != NULL && leader != NULL &&
-        leader->node->engine.applied >= plan.began_index &&
+        engine_applied(leader->node->engine) >= plan.began_index &&
         (plan.asked == NULL || plan.asked->dead || plan.asked->stopping))
         take_step(leader->node->domain.cluster);
     sim_at(sim_between(SIM_S / 10, SIM_S / 2), NULL, continue_change, arg);

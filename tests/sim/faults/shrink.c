@@ -25,7 +25,7 @@ static void check_removal_is_kept(struct life *life)
 {
     struct raft_status status;
 
-    raft_status(life->node->engine.raft, &status);
+    raft_status(engine_raft(life->node->engine), &status);
     SIM_RULE(status.commit >= acknowledged_index[life->slot],
              "%u has forgotten the removal that it acknowledged at index "
              "%" PRIu64,

@@ -2,6 +2,7 @@
 #include "chorad/feed.h"
 #include "chorad/grpc.h"
 #include "consensus/raft/internal.h"
+#include "node/engine/internal.h"
 #include "node/internal.h"
 #include "plant.h"
 #include "sim.h"
@@ -95,14 +96,14 @@ SIM_WRAP(void, leases_check_expiry, struct leases *leases, uint64_t now_ns)
 
     if (!expiry_needs_all.on ||
         engine_connected_since(engine, UINT64_MAX, true) ==
-            engine->conf.voters.count)
+            engine_voter_count(engine))
         __real_leases_check_expiry(leases, now_ns);
 }
 
 SIM_WRAP(void, feed_flush, struct feed *feed)
 {
     if (!events_held.on || !sim.life->up ||
-        sim.life->node->engine.role == RAFT_LEADER)
+        engine_is_leader(sim.life->node->engine))
         __real_feed_flush(feed);
 }
 

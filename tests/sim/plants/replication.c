@@ -3,6 +3,7 @@
 #include "chorad/feed.h"
 #include "consensus/raft/internal.h"
 #include "consensus/wal/reader.h"
+#include "node/engine/internal.h"
 #include "node/internal.h"
 #include "part.h"
 #include "plant.h"
@@ -290,7 +291,7 @@ static uint64_t next_ids[SIM_SLOTS];
 static void note_next_id(struct life *life)
 {
     if (life->up)
-        next_ids[life->slot] = life->node->engine.next_id;
+        next_ids[life->slot] = life->node->engine->next_id;
 }
 
 /* Only the last requests of the previous process can still be under way. */
@@ -298,8 +299,8 @@ static void reuse_ids(struct life *life)
 {
     uint64_t id = next_ids[life->slot];
 
-    if (ids_reused.on && id >> 48 == life->node->engine.next_id >> 48)
-        life->node->engine.next_id = id - sim_between(1, 8);
+    if (ids_reused.on && id >> 48 == life->node->engine->next_id >> 48)
+        life->node->engine->next_id = id - sim_between(1, 8);
 }
 
 SIM_PART(id_plant) = {.opened = reuse_ids, .ended = note_next_id};

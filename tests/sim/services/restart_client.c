@@ -33,7 +33,7 @@ static void *await_response(struct api_call *call, uint64_t *leaderless_ns)
     void *response = NULL;
 
     while (response == NULL && !call->ended && sim.now_ns < end_ns) {
-        if (life->node->engine.leader == RAFT_NONE ||
+        if (!engine_has_leader(life->node->engine) ||
             life->paused_until > sim.now_ns)
             *leaderless_ns += POLL_NS;
         response = api_call_receive(call, POLL_NS);

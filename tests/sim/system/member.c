@@ -376,10 +376,10 @@ static void boot(struct life *life)
     life->node = node;
     life->up = true;
     m->started = true;
-    SIM_RULE(!m->repaired || node->engine.applied >= m->wal_start,
+    SIM_RULE(!m->repaired || engine_applied(node->engine) >= m->wal_start,
              "%u was repaired to index %" PRIu64
              ", but had released its WAL up to %" PRIu64,
-             m->slot, node->engine.applied, m->wal_start);
+             m->slot, engine_applied(node->engine), m->wal_start);
     SIM_RULE(!disk_has_inherited_pages(disk_find(member_store_path(m))),
              "%u relies on store pages that a killed process has not synced",
              m->slot);
@@ -395,9 +395,8 @@ static void boot(struct life *life)
         promises_booted(life);
     sim_say("%u is up: id %" PRIx64 ", applied %" PRIu64 ", last %" PRIu64
             ", revision %" PRId64,
-            m->slot, m->id, node->engine.applied,
-            raft_last_index(node->engine.raft),
-            mvcc_revision(node->domain.mvcc));
+            m->slot, m->id, engine_applied(node->engine),
+            engine_last_index(node->engine), mvcc_revision(node->domain.mvcc));
     PARTS_CALL(opened, life);
 }
 
@@ -572,9 +571,9 @@ struct life *member_leader(void)
 
     for (unsigned i = 0; i < SIM_SLOTS; i++)
         if (runs(&members[i]) &&
-            members[i].life->node->engine.role == RAFT_LEADER &&
-            (leader == NULL ||
-             leader->node->engine.term < members[i].life->node->engine.term))
+            engine_is_leader(members[i].life->node->engine) &&
+            (leader == NULL || engine_term(leader->node->engine) <
+                                   engine_term(members[i].life->node->engine)))
             leader = members[i].life;
     return leader;
 }

@@ -5,6 +5,7 @@
 #include "api/services/lock/internal.h"
 #include "net/connection/internal.h"
 #include "net/grpc/internal.h"
+#include "node/engine/internal.h"
 #include "node/internal.h"
 
 static const struct bytes none = {(const uint8_t *)"", 0};
@@ -14,6 +15,7 @@ struct world {
     struct kv *kv;
     struct auth *auth;
     struct node node;
+    struct engine engine;
     struct services services;
     struct service_local local;
     struct rpc_server server;
@@ -34,6 +36,7 @@ static void open_world(struct world *w, struct kv *kv)
     w->kv = kv;
     assert_int_equal(auth_tokens_open("simple", 0, &tokens, &msg), 0);
     assert_int_equal(auth_open(kv->store, tokens, 4, &w->auth, &msg), 0);
+    w->node.engine = &w->engine;
     w->node.domain.mvcc = kv->mvcc;
     w->services.node = &w->node;
     w->services.mvcc = kv->mvcc;

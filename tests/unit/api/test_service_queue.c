@@ -7,6 +7,7 @@
 #include "chorad/base/check.h"
 #include "net/connection/internal.h"
 #include "net/grpc/internal.h"
+#include "node/engine/internal.h"
 #include "node/internal.h"
 #include "testing.h"
 
@@ -35,6 +36,7 @@ struct world {
     struct prng prng;
     uv_loop_t loop;
     struct node node;
+    struct engine engine;
     struct services services;
     struct service_local local;
     atomic_bool auth_on; /* it isn't */
@@ -70,11 +72,12 @@ static void make_world(struct world *w, struct kv *kv, uint64_t seed)
     w->kv = kv;
     w->prng.state = seed;
     CHECK(uv_loop_init(&w->loop) == 0);
-    w->node.engine.loop = &w->loop;
+    w->node.engine = &w->engine;
+    w->engine.loop = &w->loop;
     w->node.domain.mvcc = kv->mvcc;
     w->node.domain.feed = feed_new();
-    queue_init(&w->node.engine.tasks);
-    list_init(&w->node.engine.work_queues[NODE_QUEUE_CLIENT].waiting);
+    queue_init(&w->engine.tasks);
+    list_init(&w->engine.work_queues[NODE_QUEUE_CLIENT].waiting);
     w->services.node = &w->node;
     w->services.mvcc = kv->mvcc;
     w->services.auth_on = &w->auth_on;
@@ -110,7 +113,7 @@ static void run_posted(struct world *w)
 /* The worker begins, and mostly comes to its end. */
 static void run_tasks(struct world *w)
 {
-    struct queue_node *at = queue_take_all(&w->node.engine.tasks);
+    struct queue_node *at = queue_take_all(&w->engine.tasks);
 
     while (at != NULL) {
         struct loop_task *task = container_of(at, struct loop_task, node);
@@ -448,7 +451,7 @@ static void close_world(struct world *w)
     feed_free(w->node.domain.feed);
     queue_close(&w->shard.posted);
     queue_close(&w->thread.posted);
-    queue_close(&w->node.engine.tasks);
+    queue_close(&w->engine.tasks);
     CHECK(uv_loop_close(&w->loop) == 0);
 }
 

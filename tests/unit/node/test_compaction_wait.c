@@ -1,4 +1,5 @@
 /* Tests which members wait for a compaction while their store is almost full. */
+#include "node/engine/internal.h"
 #include "node/quota/internal.h"
 
 #include <setjmp.h>

@@ -1,5 +1,6 @@
 /* A member alone: what it is asked through chorad/node.h, from its first start
  * to the next ones. */
+#include "node/engine/internal.h"
 #include "node_fixture.h"
 
 #include <setjmp.h>
@@ -64,7 +65,7 @@ static void serves_once_it_has_published_itself(void **state)
 static void publishes_itself_again_a_tick_later(void **state)
 {
     struct test_node *n = started(*state);
-    struct queue *queue = &n->node->engine.proposals.queue;
+    struct queue *queue = &n->node->engine->proposals.queue;
     struct node_request *request;
 
     /* What it proposes for the cluster's version is through. */
@@ -108,12 +109,12 @@ static void records_let_the_log_begin_later(void **state)
     for (int i = 0; i < 400; i++)
         assert_int_equal(nodes_put(n, "key", "value"), 0);
     nodes_until(nodes, n->node->snapshotter.index > 200);
-    assert_true(raft_first_index(n->node->engine.raft) > 1);
+    assert_true(raft_first_index(engine_raft(n->node->engine)) > 1);
     index = n->node->snapshotter.index;
     nodes_stop(n);
     nodes_start(n);
     assert_true(n->node->snapshotter.index >= index);
-    assert_true(raft_first_index(n->node->engine.raft) > index);
+    assert_true(raft_first_index(engine_raft(n->node->engine)) > index);
     nodes_until(nodes, n->ready);
     assert_int_equal(revision(n), 401);
 }
@@ -128,9 +129,9 @@ static void large_entries_leave_memory_soon(void **state)
     memset(value, 'v', 1000000);
     for (int i = 0; i < 40; i++)
         assert_int_equal(nodes_put(n, "key", value), 0);
-    nodes_until(nodes, raft_first_index(n->node->engine.raft) > 20);
-    assert_true(raft_last_index(n->node->engine.raft) >
-                raft_first_index(n->node->engine.raft));
+    nodes_until(nodes, raft_first_index(engine_raft(n->node->engine)) > 20);
+    assert_true(engine_last_index(n->node->engine) >
+                raft_first_index(engine_raft(n->node->engine)));
     free(value);
 }
 
@@ -163,10 +164,10 @@ static void a_full_store_raises_its_alarm_once(void **state)
     nodes_until(nodes, alarms_active(node_alarms(n->node), ALARM_NOSPACE));
     assert_int_equal(nodes_put(n, "key", "value"), ERR_NO_SPACE);
     /* Nothing is proposed for it. */
-    last = raft_last_index(n->node->engine.raft);
+    last = engine_last_index(n->node->engine);
     quota_note_exceeded(&n->node->quota, 100);
     assert_int_equal(nodes_put(n, "key", "value"), ERR_NO_SPACE);
-    assert_int_equal(raft_last_index(n->node->engine.raft), last + 1);
+    assert_int_equal(engine_last_index(n->node->engine), last + 1);
 }
 
 /* ---- leases ---- */

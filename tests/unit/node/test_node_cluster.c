@@ -226,7 +226,7 @@ static void a_member_that_fell_behind_is_sent_all_of_it(void **state)
     n = leader_of(nodes);
     for (int i = 0; i < 600; i++)
         assert_int_equal(nodes_put(n, "key", "value"), 0);
-    nodes_until(nodes, raft_first_index(n->node->engine.raft) > 300);
+    nodes_until(nodes, raft_first_index(engine_raft(n->node->engine)) > 300);
     keep_false_record(n);
     nodes_start(late);
     nodes_until(nodes, are_equal(nodes, revision(n)));
@@ -236,7 +236,7 @@ static void a_member_that_fell_behind_is_sent_all_of_it(void **state)
     nodes_until(nodes, late->node->snapshotter.install == NULL);
     nodes_stop(late);
     nodes_start(late);
-    assert_int_equal(late->node->engine.conf.voters.count, 3);
+    assert_int_equal(engine_voter_count(late->node->engine), 3);
     nodes_until(nodes, late->ready && are_equal(nodes, revision(n)));
 }
 
@@ -259,14 +259,14 @@ static struct test_node *leave_behind(struct nodes *nodes, uint64_t *late)
     /* More than goes into a pipe: whoever writes it waits for a reader. */
     for (int i = 0; i < 400; i++)
         assert_int_equal(nodes_put(n, "key", value), 0);
-    nodes_until(nodes, raft_first_index(n->node->engine.raft) > 100);
+    nodes_until(nodes, raft_first_index(engine_raft(n->node->engine)) > 100);
     return n;
 }
 
 static bool awaits_snapshot(const struct test_node *n, uint64_t id)
 {
     struct raft_progress_status progress[3];
-    size_t count = raft_progress(n->node->engine.raft, progress, 3);
+    size_t count = raft_progress(engine_raft(n->node->engine), progress, 3);
 
     for (size_t i = 0; i < count && i < 3; i++)
         if (progress[i].id == id)
@@ -277,11 +277,11 @@ static bool awaits_snapshot(const struct test_node *n, uint64_t id)
 /* As if the member that is down had answered: it is sent a snapshot. */
 static void hear_from(const struct test_node *n, uint64_t id)
 {
-    struct engine *engine = &n->node->engine;
+    struct engine *engine = n->node->engine;
     struct raft_message beat = {.type = RAFT_MSG_HEARTBEAT_RESP,
                                 .from = id,
                                 .to = id_of(n),
-                                .term = engine->term};
+                                .term = engine_term(engine)};
 
     assert_null(engine_receive(engine, &beat));
     engine_pump(engine);
@@ -378,7 +378,7 @@ static void a_leader_that_was_removed_reads_nothing_alone(void **state)
         (struct node_change){.kind = NODE_REMOVE_MEMBER, .id = id_of(leader)};
     assert_int_equal(nodes_change(leader, &change), 0);
     cluster_list_close(&change.members);
-    nodes_until(nodes, leader->node->engine.conf.voters.count == 1);
+    nodes_until(nodes, engine_voter_count(leader->node->engine) == 1);
     (void)uv_run(&nodes->loop, UV_RUN_NOWAIT);
     assert_false(node_reads_free(leader->node));
     nodes_until(nodes, leader->removed == 1);
@@ -512,8 +512,8 @@ static void a_member_that_differs_is_found(void **state)
     mvcc_txn_begin(node_mvcc(n->node));
     mvcc_txn_put(node_mvcc(n->node), bytes_of("key", 3), bytes_of("x", 1), 0);
     (void)mvcc_txn_end(node_mvcc(n->node));
-    store_mark(node_store(n->node), n->node->engine.applied,
-               n->node->engine.applied_term);
+    store_mark(node_store(n->node), engine_applied(n->node->engine),
+               engine_applied_term(n->node->engine));
     nodes_until(nodes, alarms_active(node_alarms(n->node), ALARM_CORRUPT));
 }
 

@@ -274,13 +274,14 @@ static struct bench *open_bench(size_t voters)
     assert_int_equal(uv_loop_init(&b->loop), 0);
     assert_int_equal(uv_timer_init(&b->loop, &b->limit), 0);
     b->limit.data = b;
-    engine->config = (struct engine_config){
-        .member_id = SELF, .heartbeat_ms = 50, .election_ms = 10000};
+    engine->member_id = SELF;
+    engine->config =
+        (struct engine_config){.heartbeat_ms = 50, .election_ms = 10000};
     assert_int_equal(engine_init(engine, &b->loop, &hooks, b, &msg), 0);
     for (size_t i = 1; i <= voters; i++)
         raft_ids_add(&engine->conf.voters, i);
     assert_int_equal(wal_create(&engine->wal, wal, NULL, &metadata, &msg), 0);
-    assert_int_equal(engine_open_raft(engine, &nothing, 0, 0, &msg), 0);
+    assert_int_equal(engine_open_raft(engine, &nothing, 0, 0, 0, &msg), 0);
     assert_int_equal(wal_writer_start(&engine->writer, engine->wal, &msg), 0);
     engine_start(engine);
     return b;
@@ -305,7 +306,7 @@ static void close_bench(struct bench *b)
     b->ended = false;
     engine_close_handles(&b->engine, on_ended);
     until(b, b->ended);
-    engine_free(&b->engine);
+    engine_close(&b->engine);
     for (size_t i = 0; i < b->n_sent; i++)
         raft_message_close(&b->sent[i]);
     uv_close((uv_handle_t *)&b->limit, NULL);

@@ -1,4 +1,5 @@
 /* Tests when a joiner, which knows no voters, accepts a new peer. */
+#include "node/engine/internal.h"
 #include "node/standing/internal.h"
 
 #include <setjmp.h>

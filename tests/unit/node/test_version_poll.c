@@ -1,4 +1,5 @@
 /* Tests when a leader polls the versions of the other members. */
+#include "node/engine/internal.h"
 #include "node/members.h"
 
 #include <setjmp.h>
