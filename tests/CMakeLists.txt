@@ -30,6 +30,7 @@ target_link_libraries(unit_helpers PRIVATE ${CHORAD_MODULES} proto
   PkgConfig::CMOCKA chorad_warnings)
 # The engine's test has it, what stands below it, and hooks of the test's own.
 set(links_test_node_engine node_engine)
+set(links_test_base_descriptor_shares base)
 set(links_test_base_dir_list base)
 set(links_test_dir_read_errors etcd_files logrotate objstore tls)
 set(links_test_health_counters node_health)

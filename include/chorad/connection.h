@@ -42,7 +42,7 @@ struct shards_config {
     unsigned n;       /* 0: the number of cores, at most 8 */
     const char *name; /* thread name prefix: "rpc" gives rpc-0, rpc-1 */
     /* The limit on open connections over all shards; 0 for none. At the limit,
-     * a new connection evicts an idle one or is closed. */
+     * a new connection evicts an idle one or is closed (descriptor_limit.c). */
     size_t max_connections;
     /* Bytes for requests and responses (base/budget.h). 0: the largest default. */
     size_t memory_budget;

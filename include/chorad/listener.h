@@ -29,10 +29,6 @@ struct listener_target {
     bool (*is_full)(void *arg);
 };
 
-/* Raises the soft limit on open files to the hard limit, at most 2^20, and
- * returns the resulting limit. */
-uint64_t listener_raise_fd_limit(void);
-
 struct listeners *listeners_open(const struct listener_config *config);
 
 /* Listens on "http://host:port" or "unix://path", replacing a stale socket

@@ -1,6 +1,7 @@
 /* Serves /version and /debug/vars. */
 #include "internal.h"
 
+#include "chorad/base/descriptor_shares.h"
 #include "chorad/base/json_string.h"
 #include "process.h"
 
@@ -84,7 +85,7 @@ void info_vars(struct http_exchange *x)
     buf_printf(out, "{\n");
     put_command_line(out);
     buf_printf(out, "\"file_descriptor_limit\": %" PRIu64 ",\n",
-               process_fd_limit());
+               descriptor_limit());
     put_memory(out);
     put_raft(out, &status);
     buf_printf(out, "}\n");

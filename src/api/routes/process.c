@@ -1,6 +1,7 @@
 /* Exports the kernel's statistics for this process, as the process_* metrics of
  * Prometheus's Go client and the os_fd_* metrics of etcd. */
 #include "process.h"
+#include "chorad/base/descriptor_shares.h"
 #include "chorad/base/dir_list.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/usage.h"
@@ -39,11 +40,6 @@ static uint64_t limit_of(__rlimit_resource_t resource)
     struct rlimit limit;
 
     return getrlimit(resource, &limit) == 0 ? limit.rlim_cur : 0;
-}
-
-uint64_t process_fd_limit(void)
-{
-    return limit_of(RLIMIT_NOFILE);
 }
 
 /* ---- reading /proc ---- */
@@ -197,7 +193,7 @@ static void update_network(void)
 void process_metrics_update(void)
 {
     double fds = open_fds();
-    double limit = (double)process_fd_limit();
+    double limit = (double)descriptor_limit();
 
     metric_set(values[CPU], usage_cpu_seconds());
     metric_set(values[OPEN_FDS], fds);

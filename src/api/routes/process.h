@@ -4,13 +4,8 @@
 
 #include "chorad/base/mem.h"
 
-#include <stdint.h>
-
 /* Appends a /proc file and a NUL, or only the NUL if the file cannot be read. */
 void process_read(const char *path, struct buf *out);
-
-/* The soft limit of open files. */
-uint64_t process_fd_limit(void);
 
 /* Registers process_* and os_fd_*. */
 void process_metrics_open(void);

@@ -122,8 +122,8 @@ static void add_inbound(struct peers *peers, struct conn *conn)
 {
     struct inbound *inbound;
 
-    /* The limit keeps file descriptors available for this member's own
-     * connections. */
+    /* The limit is the peers' share of the file descriptors
+     * (base/descriptor_shares.h). */
     if (peers->closing || (peers->inbound_count >= peers->limits.inbound_max &&
                            !close_idlest(peers))) {
         conn_close(conn, NULL, NULL);

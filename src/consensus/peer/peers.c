@@ -10,6 +10,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/defaults.h"
+#include "chorad/base/descriptor_shares.h"
 #include "chorad/base/log.h"
 #include "chorad/base/loop_timer.h"
 #include "chorad/base/queue.h"
@@ -17,7 +18,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 
 /* ---- flushing before the loop polls -------------------------------------- */
 
@@ -139,22 +139,6 @@ static void on_alive(struct net_timer *timer)
 
 /* ---- lifecycle ----------------------------------------------------------- */
 
-/* Maximum inbound connections, which any client can open. Each may buffer about
- * 100 KB: a request head and the bytes after it. */
-#define INBOUND_MAX 4096
-
-/* Returns INBOUND_MAX, or a quarter of the file descriptor limit if that is
- * less. */
-static size_t inbound_max(void)
-{
-    struct rlimit limit;
-
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return 256;
-    return limit.rlim_cur / 4 < INBOUND_MAX ? (size_t)limit.rlim_cur / 4
-                                            : INBOUND_MAX;
-}
-
 static void set_limits(struct peers *peers)
 {
     const struct peers_config *config = &peers->config;
@@ -185,7 +169,7 @@ static void set_limits(struct peers *peers)
         .queue_messages = 4096,
         .queue_bytes = (size_t)256 << 20,
         .pipeline_messages = 64,
-        .inbound_max = inbound_max(),
+        .inbound_max = descriptor_shares_of(descriptor_limit()).peers,
         .requests_of_one_max = 32,
         .downloads_max = 4,
         .remotes_max = 16,

@@ -21,7 +21,6 @@
 #define LINGER_NS NS_PER_S
 /* The most reads per event while a lingering connection discards input. */
 #define LINGER_READS 16
-#define EVICT_CANDIDATES 256
 
 static void on_events(uv_poll_t *poll, int status, int events);
 
@@ -162,29 +161,6 @@ void connection_destroy(struct shard *shard, uint64_t until_ns)
         if (clock_mono_ns() > until_ns)
             return;
     }
-}
-
-/* Checks at most EVICT_CANDIDATES connections. If all of them are busy, the
- * caller closes the new connection instead. The output of `drain`, such as a
- * GOAWAY, is sent only if the socket accepts it at once. */
-bool connection_evict(struct shard *shard)
-{
-    const struct list *link = shard->all.prev;
-
-    for (unsigned i = 0; i < EVICT_CANDIDATES && link != &shard->all;
-         i++, link = link->prev) {
-        struct connection *c = container_of(link, struct connection, link);
-
-        if (c->reserved || c->aborted || c->finishing ||
-            c->protocol->is_idle == NULL || !c->protocol->is_idle(c->state))
-            continue;
-        if (c->protocol->drain != NULL)
-            c->protocol->drain(c->state);
-        (void)connection_flush(c);
-        connection_abort(c);
-        return true;
-    }
-    return false;
 }
 
 void connection_abort(struct connection *c)

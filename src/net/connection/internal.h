@@ -190,7 +190,7 @@ struct shards {
     struct metric *stalled;
 };
 
-/* ---- shards.c ---- */
+/* ---- descriptor_limit.c ---- */
 
 /* Closes a socket that the shards have taken, and frees its place. */
 void shards_close_socket(struct shards *shards, int fd, bool reserved);
@@ -220,9 +220,6 @@ struct connection *connection_open(struct shard *shard, int fd,
 /* Calls the protocol's `output` and writes to the socket. Returns true if more
  * output remains for the next loop iteration. */
 bool connection_flush(struct connection *connection);
-/* Closes the shard's idle connection with the oldest input. Returns false if it
- * finds none among the 256 oldest connections. */
-bool connection_evict(struct shard *shard);
 /* False while the connection is paused, and once it takes no more input. */
 bool connection_reads(const struct connection *connection);
 /* Handles the end of the peer's input. */

@@ -1,4 +1,4 @@
-/* Starts and stops the shard threads, and assigns each new socket to one. */
+/* Starts and stops the shard threads. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -8,17 +8,11 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #define SHARDS_MAX 8
 /* The most handshake jobs that may wait for a thread. With 2,048-bit RSA keys,
  * one core completes this many within the handshake timeout. */
 #define HANDSHAKES_WAITING_MAX 4096
-/* The most sockets above max_connections that may wait for their shard to evict an idle
- * connection. Each uses a file descriptor of the reserve for the member's own files. */
-#define ARRIVALS_OVER_LIMIT_MAX 32
-/* The most connections from shards_take_reserved. They use the same reserve. */
-#define RESERVED_CONNECTIONS_MAX 16
 
 /* Returns the number of CPUs, at most SHARDS_MAX. */
 static unsigned default_shards(void)
@@ -158,104 +152,4 @@ unsigned shard_index(const struct shard *shard)
 uint64_t shard_now_ns(const struct shard *shard)
 {
     return shard->now_ns;
-}
-
-/* ---- new connections ------------------------------------------------- */
-
-struct arrival {
-    struct loop_task task;
-    struct shard *shard;
-    const struct connection_protocol *protocol;
-    void *arg;
-    int fd;
-    bool reserved;
-};
-
-static atomic_size_t *socket_count(struct shards *shards, bool reserved)
-{
-    return reserved ? &shards->reserved_n : &shards->connections_n;
-}
-
-void shards_close_socket(struct shards *shards, int fd, bool reserved)
-{
-    (void)close(fd);
-    atomic_fetch_sub_explicit(socket_count(shards, reserved), 1,
-                              memory_order_relaxed);
-}
-
-/* Returns true if a new connection fits. At the limit, evicts an idle
- * connection: otherwise idle connections could keep all other clients out. */
-static bool has_connection_room(struct shard *shard)
-{
-    struct shards *shards = shard->shards;
-    size_t max = shards->config.max_connections;
-
-    return max == 0 ||
-           atomic_load_explicit(&shards->connections_n, memory_order_relaxed) <=
-               max ||
-           connection_evict(shard);
-}
-
-static void take_arrival(struct loop_task *task)
-{
-    struct arrival *arrival = container_of(task, struct arrival, task);
-    struct shard *shard = arrival->shard;
-    struct connection *connection = NULL;
-
-    if (!shard->draining && (arrival->reserved || has_connection_room(shard)))
-        connection = connection_open(shard, arrival->fd, arrival->protocol,
-                                     arrival->arg);
-    if (connection != NULL)
-        connection->reserved = arrival->reserved;
-    else
-        shards_close_socket(shard->shards, arrival->fd, arrival->reserved);
-    free(arrival);
-}
-
-bool shards_are_full(const struct shards *shards)
-{
-    size_t max = shards->config.max_connections;
-
-    return max > 0 &&
-           atomic_load_explicit(&shards->connections_n, memory_order_relaxed) >=
-               max + ARRIVALS_OVER_LIMIT_MAX;
-}
-
-bool shards_have_reserve(const struct shards *shards)
-{
-    return atomic_load_explicit(&shards->reserved_n, memory_order_relaxed) <
-           RESERVED_CONNECTIONS_MAX;
-}
-
-static void post_arrival(struct shards *shards, int fd,
-                         const struct connection_protocol *protocol, void *arg,
-                         bool reserved)
-{
-    unsigned turn =
-        atomic_fetch_add_explicit(&shards->next, 1, memory_order_relaxed);
-    struct arrival *arrival = mem_zalloc(sizeof(*arrival));
-
-    arrival->task.run = take_arrival;
-    arrival->shard = &shards->list[turn % shards->n];
-    arrival->protocol = protocol;
-    arrival->arg = arg;
-    arrival->fd = fd;
-    arrival->reserved = reserved;
-    /* The connection is counted now, so that sockets that still wait for their
-     * shard count toward max_connections. */
-    atomic_fetch_add_explicit(socket_count(shards, reserved), 1,
-                              memory_order_relaxed);
-    shard_post(arrival->shard, &arrival->task);
-}
-
-void shards_take(struct shards *shards, int fd,
-                 const struct connection_protocol *protocol, void *arg)
-{
-    post_arrival(shards, fd, protocol, arg, false);
-}
-
-void shards_take_reserved(struct shards *shards, int fd,
-                          const struct connection_protocol *protocol, void *arg)
-{
-    post_arrival(shards, fd, protocol, arg, true);
 }

@@ -1,15 +1,13 @@
-/* Opens listening sockets and raises the limit on open files. */
+/* Opens listening sockets. */
 #include "internal.h"
 
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define BACKLOG 4096
-#define FD_LIMIT_MAX ((rlim_t)1 << 20)
 
 /* The idle time before the first TCP keepalive probe, and the interval between
  * probes. The probes detect clients that have vanished without closing. */
@@ -134,23 +132,4 @@ int listener_bind(const struct listener_address *address, bool reuse_port,
                        "listen %s %s: %s: address already in use", net,
                        address->text, step);
     return err_errno(msg, errno, "listen %s %s: %s", net, address->text, step);
-}
-
-uint64_t listener_raise_fd_limit(void)
-{
-    struct rlimit limit;
-    rlim_t want;
-
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return 0;
-    /* Raise the soft limit to the hard limit, but not beyond FD_LIMIT_MAX. Some
-     * systems have a hard limit of 2^30, far more than a member needs. */
-    want = limit.rlim_max > FD_LIMIT_MAX ? FD_LIMIT_MAX : limit.rlim_max;
-    if (want > limit.rlim_cur) {
-        struct rlimit raised = {.rlim_cur = want, .rlim_max = limit.rlim_max};
-
-        if (setrlimit(RLIMIT_NOFILE, &raised) == 0)
-            return want;
-    }
-    return limit.rlim_cur;
 }

@@ -3,16 +3,12 @@
 #include "client_server.h"
 
 #include "chorad/base/budget.h"
+#include "chorad/base/descriptor_shares.h"
 #include "chorad/base/usage.h"
 #include "server/settings/settings.h"
 
 /* At shutdown, calls in flight have this long to finish. */
 #define DRAIN_MS 1000
-/* Clients cannot use all file descriptors. FDS_RESERVED are kept for the WAL,
- * the store and the connections to members. Incoming connections on the peer
- * port get a quarter of the limit, up to PEER_FDS_MAX. */
-#define FDS_RESERVED 150
-#define PEER_FDS_MAX 4096
 
 static struct rpc_server *open_rpc(const struct client_server *server)
 {
@@ -63,16 +59,6 @@ static struct console *open_console(const struct client_server *server)
     return console_open(&config);
 }
 
-static size_t connections_max(uint64_t fd_limit)
-{
-    uint64_t peers = fd_limit / 4 < PEER_FDS_MAX ? fd_limit / 4 : PEER_FDS_MAX;
-    uint64_t reserved = FDS_RESERVED + peers;
-
-    /* If the reserve is at least half of the limit, clients get a third of the
-     * limit instead, so that a very low limit still admits some. */
-    return fd_limit > 2 * reserved ? fd_limit - reserved : fd_limit / 3;
-}
-
 static size_t memory_budget(const struct config *c)
 {
     uint64_t megabytes = c->memory_budget_megabytes;
@@ -91,7 +77,7 @@ void client_server_open(struct client_server *server)
         services_set_tls(server->services, server->tls);
     server->shards = shards_open(&(struct shards_config){
         .name = "shard",
-        .max_connections = connections_max(server->fd_limit),
+        .max_connections = descriptor_shares_of(descriptor_limit()).clients,
         .memory_budget = memory_budget(c)});
     /* The routes are opened first, because the gRPC server passes them the
      * requests that are not gRPC. */

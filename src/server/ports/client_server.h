@@ -9,7 +9,6 @@
 struct client_server {
     /* Set by the caller; all of it outlives the server. */
     const struct config *config;
-    uint64_t fd_limit;
     struct tls *tls; /* NULL: no URL has TLS */
     struct node *node;
     struct services *services;

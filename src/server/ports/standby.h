@@ -10,7 +10,7 @@
 enum standby_reason { STANDBY_OFF, STANDBY_REPAIR, STANDBY_REJOIN };
 
 struct standby {
-    /* The caller sets its config, fd_limit and tls, and zeroes all else. */
+    /* The caller sets its config and tls, and zeroes all else. */
     struct client_server server;
 
     enum standby_reason reason;

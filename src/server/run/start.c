@@ -4,6 +4,7 @@
 #include "bootstrap.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/descriptor_shares.h"
 #include "chorad/base/log.h"
 #include "chorad/base/log_rate.h"
 #include "chorad/base/pacing.h"
@@ -326,18 +327,17 @@ static void open_tracer(struct server *server)
 
 static int run_member(const struct config *config)
 {
-    struct server server = {
-        .config = config,
-        .clients = {.config = config, .fd_limit = listener_raise_fd_limit()}};
+    struct server server = {.config = config, .clients = {.config = config}};
     struct errmsg msg = {""};
 
+    descriptor_limit_raise();
     signals_begin();
     log_info("starting chorad", LOG_STR("version", CHORAD_VERSION),
              LOG_STR("git-sha", config_commit),
              LOG_STR("etcd-version", CONFIG_ETCD_VERSION),
              LOG_STR("name", config->name),
              LOG_STR("data-dir", config->data_dir),
-             LOG_U64("max-open-files", server.clients.fd_limit));
+             LOG_U64("max-open-files", descriptor_limit()));
     pacing_open(config->background_pacing);
     open_tracer(&server);
     server_check_dirs(config);
