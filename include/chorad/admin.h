@@ -184,7 +184,8 @@ static inline bool admin_has_valid_record(
     const struct admin_credentials *credentials)
 {
     return credentials->has_certificate &&
-           credentials->certificate.number >= credentials->revocation;
+           !certificate_is_revoked(&credentials->certificate,
+                                   credentials->revocation);
 }
 
 /* The CAs stay unknown if the endpoint runs etcd, or chorad 0.4.0 or earlier. */

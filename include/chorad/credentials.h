@@ -59,6 +59,13 @@ uint64_t revocation_parse_unit(const char *unit);
  * numbers of revocations that a restore has lost. */
 uint64_t revocation_next_number(uint64_t latest, uint64_t now_ms);
 
+/* Implements invariant 1. `revocation` is the number of the user's latest one, or 0. */
+static inline bool certificate_is_revoked(
+    const struct certificate_record *record, uint64_t revocation)
+{
+    return record->number < revocation;
+}
+
 /* Writes 32 random hexadecimal digits. Not pure: it reads the kernel's random numbers. */
 #define CREDENTIALS_PASSWORD_SIZE 33
 void credentials_new_password(char out[CREDENTIALS_PASSWORD_SIZE]);

@@ -31,6 +31,12 @@ static bool renews_itself(const struct certificate_record *record)
                             bytes_of_string(HOST_IDENTITY_PREFIX));
 }
 
+static bool is_revoked_now(struct auth *auth,
+                           const struct certificate_record *record)
+{
+    return certificate_is_revoked(record, auth_revocation(auth, record->user));
+}
+
 static int check_client_certificate(void *arg,
                                     const struct tls_identity *identity,
                                     struct errmsg *msg)
@@ -38,7 +44,7 @@ static int check_client_certificate(void *arg,
     struct client_certificates *certificates = arg;
     struct certificate_record record = pki_client_record(identity);
 
-    if (record.number < auth_revocation(certificates->auth, record.user))
+    if (is_revoked_now(certificates->auth, &record))
         return err_set(msg, ERR_INVALID,
                        "the certificate of the user \"%.*s\" has been revoked; "
                        "issue a new one with \"chorad app renew\"",
@@ -69,7 +75,7 @@ static void add_unrevoked(struct auth *auth, struct certificate_table *to,
     for (size_t i = 0; i < from->n; i++) {
         const struct certificate_record *record = &from->entries[i].record;
 
-        if (record->number >= auth_revocation(auth, record->user))
+        if (!is_revoked_now(auth, record))
             certificate_table_keep_earliest(to, record);
     }
 }
@@ -123,8 +129,7 @@ static void list_cas_in_use(void *arg, struct metric_series_list *list)
         const struct certificate_entry *entry =
             &certificates->in_use.entries[i];
         const struct certificate_record *record = &entry->record;
-        bool is_revoked =
-            record->number < auth_revocation(certificates->auth, record->user);
+        bool is_revoked = is_revoked_now(certificates->auth, record);
         uint64_t ca_id;
 
         if (certificate_entry_ca_in_use(entry, is_revoked, now_s, &ca_id))
@@ -150,7 +155,7 @@ static void list_untrusted(void *arg, struct metric_series_list *list)
         const struct certificate_record *record = &issued.entries[i].record;
 
         if (certificate_is_untrusted(record, &trust) &&
-            record->number >= auth_revocation(certificates->auth, record->user))
+            !is_revoked_now(certificates->auth, record))
             metric_list_series(
                 list,
                 (struct metric_label){"user", (const char *)record->user.data},

@@ -159,5 +159,6 @@ bool certificate_may_be_replaced(const struct certificate_record *record,
                                  uint64_t revocation,
                                  const struct credentials_trust *trust)
 {
-    return record->number < revocation && revocation < trust->restored_ms;
+    return certificate_is_revoked(record, revocation) &&
+           revocation < trust->restored_ms;
 }
