@@ -91,6 +91,10 @@ void rpc_local_half_close(struct rpc_local *local);
 void rpc_local_pause(struct rpc_local *local);
 void rpc_local_resume(struct rpc_local *local);
 
+/* Returns the code of base/err.h that has ended the call. It is 0 after a success, and after
+ * an error that was given only as a status and a text. Call it inside on_end. */
+int rpc_local_error(const struct rpc_local *local);
+
 /* Cancels the call. Does nothing inside on_end. */
 void rpc_local_cancel(struct rpc_local *local);
 

@@ -52,6 +52,12 @@ void rpc_local_resume(struct rpc_local *local)
     (void)local;
 }
 
+int rpc_local_error(const struct rpc_local *local)
+{
+    (void)local;
+    return 0;
+}
+
 void rpc_local_cancel(struct rpc_local *local)
 {
     (void)local;

@@ -42,8 +42,8 @@ bool head_metadata(struct http_exchange *x, struct rpc_metadata *metadata,
 /* False for an operator's calls, which ask about this member and need its reason. */
 bool redirect_is_possible(const struct gateway *gateway,
                           const struct gateway_path *path);
-/* Returns whether the call's error `text` means that only another member can serve it. */
-bool redirect_is_due(const struct gateway_path *path, const char *text);
+/* Returns whether the call's rpc_local_error means that only another member can serve it. */
+bool redirect_is_due(const struct gateway_path *path, int err);
 
 /* ---- response.c: HTTP responses ---- */
 

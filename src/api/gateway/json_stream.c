@@ -176,15 +176,16 @@ static void on_stream_message(void *user, struct bytes message)
 }
 
 /* A stream that has begun its response ends with an error item, as in etcd. */
-static bool is_redirected(const struct json_stream *stream, const char *text)
+static bool is_redirected(const struct json_stream *stream, int err)
 {
     return stream->metadata.is_redirectable && !stream->has_responded &&
-           redirect_is_due(stream->path, text);
+           redirect_is_due(stream->path, err);
 }
 
 static void on_stream_end(void *user, int code, const char *text)
 {
     struct json_stream *stream = user;
+    int err = rpc_local_error(stream->call);
 
     stream->call = NULL;
     stream->shut = true;
@@ -192,7 +193,7 @@ static void on_stream_end(void *user, int code, const char *text)
         return;
     if (code == GRPC_OK)
         end_output(stream);
-    else if (is_redirected(stream, text))
+    else if (is_redirected(stream, err))
         abort_stream(stream);
     else
         fail_stream(stream, code, bytes_of(text, strlen(text)));

@@ -19,14 +19,9 @@ bool redirect_is_possible(const struct gateway *gateway,
            !is_of_service(path, "Cluster");
 }
 
-static bool is_error(const char *text, int err)
-{
-    return strcmp(text, err_text(err)) == 0;
-}
-
 /* A unary call to a learner keeps etcd's error, because tools recognize a learner by it. */
-bool redirect_is_due(const struct gateway_path *path, const char *text)
+bool redirect_is_due(const struct gateway_path *path, int err)
 {
-    return is_error(text, ERR_RETRY_ELSEWHERE) || is_error(text, ERR_STOPPED) ||
-           (is_error(text, ERR_LEARNER) && path->kind == PATH_BIDI);
+    return err == ERR_RETRY_ELSEWHERE || err == ERR_STOPPED ||
+           (err == ERR_LEARNER && path->kind == PATH_BIDI);
 }

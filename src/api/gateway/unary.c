@@ -102,11 +102,12 @@ static void on_unary_message(void *user, struct bytes message)
 static void on_unary_end(void *user, int code, const char *text)
 {
     struct unary *unary = user;
+    int err = rpc_local_error(unary->call);
 
     unary->call = NULL;
     if (unary->done)
         return;
-    if (unary->metadata.is_redirectable && redirect_is_due(unary->path, text))
+    if (unary->metadata.is_redirectable && redirect_is_due(unary->path, err))
         http_abort(unary->x);
     else
         fail_unary(unary, code, text);

@@ -220,13 +220,8 @@ void rpc_call_begin(struct call *call)
     int err;
 
     deadline_watch(call);
-    /* No handler has run, so the client can safely retry on another member.
-     * After the text of ERR_RETRY_ELSEWHERE, etcd's Go client retries even a
-     * write. */
     if (unavailable != NULL) {
-        rpc_fail_text(&call->pub, GRPC_UNAVAILABLE,
-                      call->is_redirectable ? err_text(ERR_RETRY_ELSEWHERE)
-                                            : unavailable);
+        redirect_new_call(call, unavailable);
         return;
     }
     err = metadata_check(call);

@@ -135,7 +135,8 @@ struct call {
     struct bytes content_type;  /* as sent; drop_long_fields may shorten it */
     struct shard_timer due;     /* its deadline */
     unsigned holds;             /* rpc_hold, and one for the call's life */
-    bool started;               /* the handler has been called */
+    int err;               /* given to rpc_fail or rpc_finish, otherwise 0 */
+    bool started;          /* the handler has been called */
     bool has_request;      /* unary, server stream: the message has arrived */
     bool is_redirectable;  /* see struct rpc_metadata; always true on HTTP/2 */
     atomic_bool cancelled; /* worker threads read it through rpc_cancelled */
@@ -357,5 +358,13 @@ void rpc_metrics_api_version(struct call *call);
 
 /* The gRPC status with which a call fails because of `err`. */
 int rpc_status_of(const struct rpc_call *pub, int err);
+
+/* ---- redirect.c ---- */
+
+/* Refuses a call to a member that serves no clients. Only a call that is not redirectable
+ * gets the reason. */
+void redirect_new_call(struct call *call, const char *reason);
+/* Does this shard's part of rpc_redirect_streams. */
+void redirect_shard_streams(struct rpc_shard *shard);
 
 #endif

@@ -244,6 +244,11 @@ void rpc_local_resume(struct rpc_local *local)
     local_post_events(local);
 }
 
+int rpc_local_error(const struct rpc_local *local)
+{
+    return local->err;
+}
+
 void rpc_local_cancel(struct rpc_local *local)
 {
     if (local->over)

@@ -28,9 +28,10 @@ struct rpc_local {
     struct budget_account *account;
     size_t charged; /* for the messages' bodies */
     size_t sent;    /* messages that the caller has sent */
+    int err;        /* see rpc_local_error */
     int code;
     char *text;  /* NULL for none */
-    bool ended;  /* `code` and `text` are set */
+    bool ended;  /* `err`, `code` and `text` are set */
     bool posted; /* `task` is queued or running */
     bool above;  /* the queue reached an on_drained threshold */
     bool held;   /* the service isn't reading */

@@ -135,10 +135,12 @@ int rpc_status_of(const struct rpc_call *pub, int err)
 
 void rpc_fail(struct rpc_call *pub, int err)
 {
-    if (pub->method->kind == RPC_UNARY)
+    if (pub->method->kind == RPC_UNARY) {
+        call_of(pub)->err = err;
         rpc_fail_text(pub, rpc_status_of(pub, err), err_text(err));
-    else
+    } else {
         rpc_finish(pub, err);
+    }
 }
 
 /* ---- stream messages ------------------------------------------------- */

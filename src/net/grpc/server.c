@@ -140,12 +140,6 @@ void rpc_leader_lost(struct rpc_server *server)
         shard_notify_streams(&server->shards[i], NOTICE_LEADER_LOST);
 }
 
-void rpc_redirect_streams(struct rpc_server *server)
-{
-    for (unsigned i = 0; i < server->shards_n; i++)
-        shard_notify_streams(&server->shards[i], NOTICE_REDIRECT);
-}
-
 void rpc_visit_calls(struct rpc_server *server,
                      void (*visit)(struct rpc_call *call))
 {

@@ -172,17 +172,6 @@ void shard_cancel(struct rpc_shard *shard)
     shard_post(shard->shard, &shard->cancel_task);
 }
 
-static void redirect_streams(struct rpc_shard *shard)
-{
-    LIST_FOR_EACH (link, &shard->open) {
-        struct call *call = container_of(link, struct call, link);
-
-        if (call->pub.method->on_redirect != NULL && call->started &&
-            stream_is_open(call))
-            call->pub.method->on_redirect(&call->pub);
-    }
-}
-
 static void visit_calls(struct rpc_shard *shard)
 {
     void (*visit)(struct rpc_call *) = atomic_load(&shard->server->visit);
@@ -205,7 +194,7 @@ static void notice_task(struct loop_task *task)
     if (notices & NOTICE_LEADER_LOST)
         fail_streams(shard, ERR_NO_LEADER, false);
     if (notices & NOTICE_REDIRECT)
-        redirect_streams(shard);
+        redirect_shard_streams(shard);
     if (notices & NOTICE_VISIT)
         visit_calls(shard);
 }

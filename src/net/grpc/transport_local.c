@@ -85,10 +85,12 @@ void local_drop(struct rpc_local *local)
     }
 }
 
-static void set_status(struct rpc_local *local, int code, const char *text)
+static void set_status(struct rpc_local *local, int err, int code,
+                       const char *text)
 {
     free(local->text);
     local->text = text != NULL ? mem_strdup(text) : NULL;
+    local->err = err;
     local->code = code;
     local->ended = true;
     local_post_events(local);
@@ -97,7 +99,7 @@ static void set_status(struct rpc_local *local, int code, const char *text)
 void local_fail(struct rpc_local *local, int err)
 {
     local_drop(local);
-    set_status(local, err_grpc_status(err), err_text(err));
+    set_status(local, err, err_grpc_status(err), err_text(err));
 }
 
 /* ---- the transport --------------------------------------------------- */
@@ -143,7 +145,7 @@ static void local_end(struct call *call, int code, const char *text)
 
     if (call->pub.method->kind == RPC_UNARY)
         local->call = NULL;
-    set_status(local, code, text);
+    set_status(local, call->err, code, text);
 }
 
 static struct backlog local_backlog(const struct call *call)

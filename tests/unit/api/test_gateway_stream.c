@@ -22,6 +22,7 @@ static struct {
     struct prng random;
     bool busy; /* the service now and then doesn't read */
     bool held;
+    int err; /* that has ended the call */
 } t;
 
 #define TELL(...) buf_printf(&t.told, __VA_ARGS__)
@@ -69,6 +70,12 @@ void rpc_local_pause(struct rpc_local *local)
 void rpc_local_resume(struct rpc_local *local)
 {
     (void)local;
+}
+
+int rpc_local_error(const struct rpc_local *local)
+{
+    (void)local;
+    return t.err;
 }
 
 void rpc_local_cancel(struct rpc_local *local)
@@ -309,6 +316,24 @@ static void test_long_value(void **state)
     end_stream();
 }
 
+static void test_redirection_follows_the_error_code(void **state)
+{
+    (void)state;
+    begin_stream("/v3/watch");
+    t.stream.metadata.is_redirectable = true;
+    t.err = ERR_STOPPED;
+    t.handler->on_end(&t.stream, GRPC_UNAVAILABLE, "any text");
+    expect_told("open abort ");
+    end_stream();
+
+    begin_stream("/v3/watch");
+    t.stream.metadata.is_redirectable = true;
+    t.err = 0;
+    t.handler->on_end(&t.stream, GRPC_UNAVAILABLE, err_text(ERR_STOPPED));
+    assert_null(memmem(t.told.data, t.told.len, "abort", 5));
+    end_stream();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -319,6 +344,7 @@ int main(void)
         cmocka_unit_test(test_long_value),
         cmocka_unit_test(test_long_answer),
         cmocka_unit_test(test_error_in_item),
+        cmocka_unit_test(test_redirection_follows_the_error_code),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
