@@ -28,7 +28,8 @@ include(cmake/Web.cmake)
 # The layering. A module links only modules that are listed before it, so the groups
 # depend on each other in this order.
 chorad_group(base)
-chorad_module(base Threads::Threads PkgConfig::SODIUM DIR . HEADERS chorad/base)
+chorad_module(base Threads::Threads PkgConfig::SODIUM DIR .
+  HEADERS chorad/base chorad/module_flags.h)
 
 chorad_group(encoding)
 chorad_proto(proto PkgConfig::PROTOBUF_C)

@@ -15,15 +15,11 @@
 #include "chorad/base/log.h"
 #include "chorad/base/url.h"
 #include "chorad/logrotate.h"
+#include "chorad/module_flags.h"
 
 /* The etcd version that the server reports to clients. */
 #define CONFIG_ETCD_VERSION "3.7.1"
 #define CONFIG_IMAGE_DATA_DIR "/etcd-data"
-
-struct config_strs {
-    char **items;
-    size_t n;
-};
 
 struct config_backup {
     char *url;
@@ -134,17 +130,17 @@ union config_legacy {
 #define CONFIG_CLUSTER_START "CHORAD_CLUSTER_START"
 
 /* Every string is owned and never NULL. `config_settle` replaces the zeros that mean
- * "default", so readers see final values. The fields are in the order of --help;
- * padding does not matter for a single instance. */
+ * "default", so readers see final values. The fields after `flags` are in the order
+ * of --help; padding does not matter for a single instance. */
 struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
+    /* Handed to the modules as a whole. The other fields are read by src/server and the
+     * commands, or need a conversion (server/settings/settings.c). */
+    struct module_flags flags;
+
     /* member */
     char *name;
     char *data_dir;
     char *wal_dir; /* empty: inside the data directory */
-    uint64_t snapshot_count;
-    uint64_t heartbeat_interval_ms;
-    uint64_t election_timeout_ms;
-    bool initial_election_tick_advance;
     struct url_list listen_peer_urls;
     struct url_list listen_client_urls;
     struct url_list listen_client_http_urls;
@@ -153,7 +149,6 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     bool memory_mlock;
     int64_t quota_backend_bytes; /* negative: no quota */
     char *backend_freelist_type;
-    int64_t backend_batch_interval_ns;
     int64_t backend_batch_limit;
     uint64_t max_txn_ops;
     uint64_t max_request_bytes;
@@ -176,10 +171,6 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     char *initial_cluster_token;
     struct url_list advertise_client_urls;
     struct config_discovery discovery;
-    bool strict_reconfig_check;
-    uint64_t leader_priority;
-    bool redirect_clients;
-    bool pre_vote;
     char *auto_compaction_retention_text;
     char *auto_compaction_mode_text;
     char *v2_deprecation;
@@ -189,8 +180,6 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     struct config_tls peer_tls;
     uint64_t self_signed_cert_validity_years;
     struct config_strs cipher_suites;
-    struct config_strs cors;           /* sorted; empty or "*": any origin */
-    struct config_strs host_whitelist; /* sorted; empty or "*": any host */
     char *tls_min_version;
     char *tls_max_version;
     bool tls_recheck_connections;
@@ -208,8 +197,6 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     /* console */
     struct url_list listen_console_urls;
     struct url_list advertise_console_urls;
-    bool console_read_only;
-    struct config_strs console_hosts;
 
     /* logging */
     char *logger;
@@ -219,8 +206,6 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     bool enable_log_rotation;
     char *log_rotation_config_json;
     char *audit_log;
-    uint64_t audit_log_bytes;
-    int64_t warning_unary_request_duration_ns;
 
     /* distributed tracing */
     bool enable_distributed_tracing;
@@ -230,25 +215,15 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     int64_t distributed_tracing_sampling_rate; /* per million */
 
     /* features */
-    int64_t corrupt_check_time_ns; /* 0: off */
     int64_t compact_hash_check_time_ns;
     int64_t compaction_batch_limit;
-    int64_t compaction_sleep_interval_ns;
-    int64_t watch_progress_notify_interval_ns;
-    int64_t warning_apply_duration_ns;
-    uint64_t bootstrap_defrag_threshold_megabytes;
-    bool auto_defrag;
-    uint64_t auto_defrag_threshold_megabytes;
     int64_t max_learners;
     int64_t downgrade_check_time_ns;
-    uint64_t snapshot_catchup_entries;
     int64_t index_checkpoint_interval_ns;
 
     struct config_backup backup;
 
     /* unsafe */
-    bool force_new_cluster;
-    bool bootstrap_require_all;
     bool auto_rejoin;
     char *cluster_dir;
     struct url_list listen_join_urls;
@@ -256,7 +231,6 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     uint64_t auto_repair_limit;
     int64_t scrub_interval_ns;
     bool background_pacing;
-    bool unsafe_no_fsync;
 
     /* options of the program itself */
     char *config_file;

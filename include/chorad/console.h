@@ -7,6 +7,7 @@
 
 #include "chorad/base/url.h"
 #include "chorad/http.h"
+#include "chorad/module_flags.h"
 #include "chorad/node.h"
 
 #include <stdbool.h>
@@ -20,6 +21,7 @@ struct tls;
 
 /* Everything that this points to must outlive the console. */
 struct console_config {
+    struct module_flags flags;
     struct node *node;
     /* If `node` is NULL, the reason. Only the page's static files are served then. */
     const char *unavailable;
@@ -29,11 +31,8 @@ struct console_config {
     const char *name;                   /* of this member */
     const char *etcd_version;           /* of the API that is served */
     /* The host names that browsers may use for this member: those of `urls`, which
-     * is NULL-terminated, and `hosts`. */
+     * is NULL-terminated, and `flags.console_hosts`. */
     const struct url_list *urls[CONSOLE_URL_LISTS + 1];
-    const char *const *hosts;
-    size_t n_hosts;
-    bool read_only; /* rejects all changes, for every user */
     uint64_t max_txn_ops;
     uint64_t max_request_bytes;
 };

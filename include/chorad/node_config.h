@@ -4,6 +4,7 @@
 
 #include "chorad/auth.h"
 #include "chorad/cluster.h"
+#include "chorad/module_flags.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -31,6 +32,7 @@ struct node_backup_config {
 };
 
 struct node_config {
+    struct module_flags flags;
     const char *name;
     const char *data_dir;         /* created with mode 0700 */
     const char *wal_dir;          /* NULL: <data_dir>/member/wal */
@@ -60,24 +62,10 @@ struct node_config {
     /* Optional. Startup is waiting for the other members, for an unknown time. */
     void (*waiting)(void *arg);
 
-    uint64_t heartbeat_ms;
-    uint64_t election_ms;
     uint64_t peer_read_timeout_ms; /* 0: the transport's default */
     uint64_t peer_write_timeout_ms;
-    uint64_t leader_priority;
-    bool redirect_clients;
-    bool pre_vote;
-    bool election_tick_advance; /* shorten the first wait for a leader */
-    bool strict_reconfig;
     size_t max_learners;
-    uint64_t snapshot_count;
-    uint64_t catchup_entries;
     uint32_t max_wals;
-    bool unsafe_no_fsync;
-    /* Removes all other members at startup, once for as long as this stays set. */
-    bool force_new_cluster;
-    /* A founder takes part in Raft only after all founders have reported. */
-    bool bootstrap_require_all;
     /* Replaces itself after losing its data, and as leader lets others do so. */
     bool auto_rejoin;
     /* Gives up its data for a restore that was made on a peer (node/other_clusters.h). */
@@ -88,23 +76,16 @@ struct node_config {
 
     /* As given: 0 is the default of 2 GiB, negative is none. */
     int64_t quota_bytes;
-    uint64_t flush_interval_ns;
     uint32_t flush_ops;
-    /* Defragments the store at startup if this much of its file is free; 0: never. */
-    uint64_t defrag_threshold_mib;
-    bool auto_defrag;
-    uint64_t auto_defrag_threshold_mib;
     uint64_t checkpoint_ns; /* between checkpoints of the index; 0: none */
     bool ends_process;      /* the process exits soon after node_close */
     uint64_t memory_bytes;  /* the limit of the process; 0: unknown */
     uint32_t compact_batch;
-    uint64_t compact_pause_ns;
     enum node_compact_mode compact_mode;
     int64_t compact_retention; /* ns, or revisions; 0: no auto-compaction */
 
-    /* The intervals at which the leader compares the members' hashes: of the
-     * whole store, and those recorded by compactions. 0: never. */
-    uint64_t corrupt_check_ns;
+    /* The interval at which the leader compares the hashes that the members' compactions
+     * have recorded. 0: never. */
     uint64_t compact_check_ns;
     bool initial_check; /* compare hashes when starting on existing data */
 
@@ -115,9 +96,7 @@ struct node_config {
     struct node_backup_config backup;
 
     const char *audit_dir; /* NULL: no audit log */
-    uint64_t audit_bytes;
 
-    uint64_t warn_apply_ns;
     bool lease_checkpoint; /* record the remaining TTLs of leases in the log */
     /* Store those TTLs even below cluster version 3.6. */
     bool lease_checkpoint_persist;

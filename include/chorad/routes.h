@@ -6,6 +6,7 @@
 
 #include "chorad/gateway.h"
 #include "chorad/http.h"
+#include "chorad/module_flags.h"
 #include "chorad/node.h"
 
 #include <stddef.h>
@@ -13,16 +14,12 @@
 struct routes;
 
 struct routes_config {
+    struct module_flags flags;
     struct node *node; /* outlives the routes */
     /* Instead of `node`: why there is none. Only /livez and /metrics succeed. The text
      * must not need JSON escapes. */
     const char *unavailable;
     struct shards *shards; /* deliver the requests; not started yet */
-    /* --cors and --host-whitelist; an empty list or "*" allows all. Borrowed. */
-    const char *const *cors;
-    size_t n_cors;
-    const char *const *hosts;
-    size_t n_hosts;
 };
 
 /* Which set of paths is served. */

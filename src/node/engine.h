@@ -68,6 +68,7 @@
 #ifndef CHORAD_NODE_ENGINE_H
 #define CHORAD_NODE_ENGINE_H
 
+#include "chorad/module_flags.h"
 #include "node/engine/hooks.h"
 #include "node/engine/leadership.h"
 #include "node/engine/reads.h"
@@ -80,21 +81,12 @@
 #include "node/health.h"
 #include <uv.h>
 
-struct engine_config {
-    uint64_t heartbeat_ms;
-    uint64_t election_ms;
-    uint64_t leader_priority;
-    bool redirect_clients;
-    bool pre_vote;
-    bool election_tick_advance; /* shorten the first wait for a leader */
-    /* Lease revocations tolerate a larger apply backlog. */
-    bool priority_requests;
-};
-
 /* ---- engine.c: startup and shutdown ---- */
 
-/* Copies `config`. Free the result with engine_free, after engine_init has been called. */
-struct engine *engine_new(const struct engine_config *config);
+/* Copies `flags`. With `priority_requests`, lease revocations tolerate a larger apply
+ * backlog. Free the result with engine_free, after engine_init has been called. */
+struct engine *engine_new(const struct module_flags *flags,
+                          bool priority_requests);
 /* Initializes the queues and the eventfd. Call it before the WAL or Raft is
  * opened. */
 int engine_init(struct engine *engine, uv_loop_t *loop,

@@ -22,7 +22,7 @@ struct node_health node_health(const struct node *node)
         .has_caught_up = node_has_caught_up(node),
         .is_published = atomic_load(&node->maintenance.published),
         .has_leader = node_has_leader(node),
-        .redirects_clients = node->config.redirect_clients,
+        .redirects_clients = node->config.flags.redirect_clients,
     };
 
     engine_add_health_facts(node->engine, &facts);

@@ -77,19 +77,6 @@ static void tie_top_parts(struct node *node)
                                        .snapshotter = &node->snapshotter};
 }
 
-static struct engine *new_engine(const struct node_config *config)
-{
-    return engine_new(&(struct engine_config){
-        .heartbeat_ms = config->heartbeat_ms,
-        .election_ms = config->election_ms,
-        .leader_priority = config->leader_priority,
-        .redirect_clients = config->redirect_clients,
-        .pre_vote = config->pre_vote,
-        .election_tick_advance = config->election_tick_advance,
-        .priority_requests = config->priority_requests,
-    });
-}
-
 static int open_parts(struct node *node, struct errmsg *msg)
 {
     struct cluster_start start = {0};
@@ -153,7 +140,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     int err;
 
     node->config = *config;
-    node->engine = new_engine(config);
+    node->engine = engine_new(&config->flags, config->priority_requests);
     tie_parts(node);
     tie_top_parts(node);
     damage_init(&node->damage);

@@ -177,7 +177,8 @@ static void send_pieces(int fd, const uint8_t *data, size_t size)
  * all inputs. */
 static void open_once(void)
 {
-    static const char *const hosts[] = {"a", "b"};
+    static char a[] = "a", b[] = "b";
+    static char *hosts[] = {a, b};
     struct routes_config config = {.node = node, .shards = &fake.shards};
 
     if (fake.routes[0] != NULL)
@@ -188,8 +189,8 @@ static void open_once(void)
     overload_open(&fake.shards);
     shard_loop_open(&fake.shard);
     fake.routes[0] = routes_open(&config);
-    config.hosts = config.cors = hosts;
-    config.n_hosts = config.n_cors = 2;
+    config.flags.cors = (struct config_strs){hosts, 2};
+    config.flags.host_whitelist = config.flags.cors;
     fake.routes[1] = routes_open(&config);
 }
 

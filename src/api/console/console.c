@@ -98,7 +98,7 @@ static void on_console_head(struct http_exchange *x)
     } else if (console->config.unavailable != NULL &&
                (gateway || strncmp(path, OWN, strlen(OWN)) == 0)) {
         respond_unavailable(x, console->config.unavailable);
-    } else if (changes && console->config.read_only) {
+    } else if (changes && console->config.flags.console_read_only) {
         respond_error(
             x, 403, GRPC_PERMISSION_DENIED,
             "chorad: this console is read-only (--console-read-only); use the "
@@ -173,9 +173,10 @@ struct console *console_open(const struct console_config *config)
     struct console *console = mem_zalloc(sizeof(*console));
 
     console->config = *config;
-    console->names = (struct guard_names){.urls = console->config.urls,
-                                          .hosts = config->hosts,
-                                          .n_hosts = config->n_hosts};
+    console->names = (struct guard_names){
+        .urls = console->config.urls,
+        .hosts = (const char *const *)config->flags.console_hosts.items,
+        .n_hosts = config->flags.console_hosts.n};
     console->service = (struct http_service){&handler, console};
     if (config->node == NULL)
         return console;

@@ -72,7 +72,7 @@ int session_run(struct job *job)
     json_out_int(response, "rev", mvcc_revision(job->console->mvcc));
     json_out_int(response, "compacted", view_compacted(job));
     json_out_int(response, "now", (int64_t)(clock_wall_ns() / NS_PER_MS));
-    json_out_true(response, "read_only", config->read_only);
+    json_out_true(response, "read_only", config->flags.console_read_only);
     json_out_int(response, "max_txn_ops", (int64_t)config->max_txn_ops);
     json_out_int(response, "max_request_bytes",
                  (int64_t)config->max_request_bytes);

@@ -7,19 +7,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool in_list(const char *const *list, size_t n, const char *text)
+static bool in_list(const struct config_strs *list, const char *text)
 {
-    for (size_t i = 0; i < n; i++) {
-        if (strcmp(list[i], text) == 0)
+    for (size_t i = 0; i < list->n; i++) {
+        if (strcmp(list->items[i], text) == 0)
             return true;
     }
     return false;
 }
 
 /* As in etcd, an empty list allows everything. */
-static bool is_any(const char *const *list, size_t n)
+static bool is_any(const struct config_strs *list)
 {
-    return n == 0 || in_list(list, n, "*");
+    return list->n == 0 || in_list(list, "*");
 }
 
 /* Guards against DNS rebinding (CVE-2018-5702). A web page can make its own
@@ -34,10 +34,10 @@ bool access_check(struct http_exchange *x)
     char *text;
     bool allowed;
 
-    if (is_any(config->hosts, config->n_hosts) || http_is_secure(x))
+    if (is_any(&config->flags.host_whitelist) || http_is_secure(x))
         return true;
     host = host_without_port(http_value(x, "host"));
-    allowed = in_list(config->hosts, config->n_hosts, host);
+    allowed = in_list(&config->flags.host_whitelist, host);
     if (!allowed) {
         text = mem_printf("Host %s is not listed in --host-whitelist, which "
                           "guards against DNS rebinding (CVE-2018-5702). Add "
@@ -59,10 +59,10 @@ static const char *access_origin(struct http_exchange *x)
     const struct routes_config *config = &surface_of(x)->routes->config;
     const char *origin;
 
-    if (is_any(config->cors, config->n_cors))
+    if (is_any(&config->flags.cors))
         return "*";
     origin = http_value(x, "origin");
-    return in_list(config->cors, config->n_cors, origin) ? origin : NULL;
+    return in_list(&config->flags.cors, origin) ? origin : NULL;
 }
 
 void access_admit_origin(struct http_exchange *x)

@@ -2,6 +2,8 @@
 #ifndef CHORAD_SERVICES_CONFIG_H
 #define CHORAD_SERVICES_CONFIG_H
 
+#include "chorad/module_flags.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -10,18 +12,14 @@ struct tls;
 struct tracer;
 
 struct services_config {
+    struct module_flags flags;
     struct node *node;     /* outlives the services */
     struct tracer *tracer; /* the same; NULL if tracing is off */
     struct tls *tls;       /* from services_set_tls */
     uint64_t max_request_bytes;
     uint32_t max_txn_ops;
-    /* Unary calls and reads, respectively, are logged if they take longer. */
-    uint64_t warn_unary_ns;
-    uint64_t warn_apply_ns;
     /* As given, for Status: 0 is the default of 2 GiB, negative is none. */
     int64_t quota_bytes;
-    /* Between progress notifications of a watcher that asked for them. */
-    uint64_t watch_progress_ns;
     /* Cost of hashing a password. */
     unsigned bcrypt_cost;
     /* The Health service reports NOT_SERVING during a defragmentation. */

@@ -43,7 +43,7 @@ int auditor_open(struct auditor *auditor, struct errmsg *msg)
     uint64_t directory = identity_directory(identity, self);
     const struct audit_config config = {
         .dir = node->audit_dir,
-        .max_bytes = node->audit_bytes,
+        .max_bytes = node->flags.audit_bytes,
         .member_id = self,
         .directory = crc32c(0, &directory, sizeof(directory)),
         .timeline = identity->history,

@@ -36,9 +36,9 @@ struct store_config domain_store_settings(const struct node_config *config)
         .map_bytes = quota == 0 || quota > MAP_MAX_BYTES / MAP_QUOTAS
                          ? MAP_MAX_BYTES
                          : quota * MAP_QUOTAS,
-        .flush_interval_ns = config->flush_interval_ns,
+        .flush_interval_ns = (uint64_t)config->flags.flush_interval_ns,
         .flush_ops = config->flush_ops,
-        .no_sync = config->unsafe_no_fsync,
+        .no_sync = config->flags.unsafe_no_fsync,
         .keep_free = LOG_GROWTH,
         /* The page cache can hold about three quarters of the memory. The key
          * index and the buffers need the rest. */
@@ -52,7 +52,7 @@ struct store_config domain_store_settings(const struct node_config *config)
  * renew it. */
 static int64_t min_ttl_s(const struct node_config *config)
 {
-    return (int64_t)((config->election_ms * 3 / 2 + 999) / 1000);
+    return (int64_t)((config->flags.election_ms * 3 / 2 + 999) / 1000);
 }
 
 void domain_init(struct domain *domain, const struct node_config *config,
@@ -61,13 +61,13 @@ void domain_init(struct domain *domain, const struct node_config *config,
     struct domain_config settings = {
         .store = domain_store_settings(config),
         .mvcc = {.compact_batch = config->compact_batch,
-                 .compact_pause_ns = config->compact_pause_ns,
+                 .compact_pause_ns = (uint64_t)config->flags.compact_pause_ns,
                  .checkpoint_ns = config->checkpoint_ns,
                  .ends_process = config->ends_process},
-        .defrag_threshold_mib = config->defrag_threshold_mib,
+        .defrag_threshold_mib = config->flags.defrag_threshold_mib,
         .min_ttl_s = min_ttl_s(config),
         .lease_checkpoint = config->lease_checkpoint,
-        .slow_apply_ns = config->warn_apply_ns,
+        .slow_apply_ns = (uint64_t)config->flags.warn_apply_ns,
         .lease_checkpoint_persist = config->lease_checkpoint_persist,
         .bcrypt_cost = config->bcrypt_cost,
     };

@@ -58,17 +58,17 @@ uint64_t engine_next_id(struct engine *engine)
 
 uint64_t engine_heartbeat_ms(const struct engine *engine)
 {
-    return engine->config.heartbeat_ms;
+    return engine->flags.heartbeat_ms;
 }
 
 uint64_t engine_election_ns(const struct engine *engine)
 {
-    return engine->config.election_ms * NS_PER_MS;
+    return engine->flags.election_ms * NS_PER_MS;
 }
 
 unsigned engine_election_ticks(const struct engine *engine)
 {
-    return (unsigned)(engine->config.election_ms / engine->config.heartbeat_ms);
+    return (unsigned)(engine->flags.election_ms / engine->flags.heartbeat_ms);
 }
 
 uint64_t engine_stall_limit_ns(const struct engine *engine)

@@ -49,11 +49,13 @@ static void engine_turn(void *arg)
         wake_again(&engine->wake);
 }
 
-struct engine *engine_new(const struct engine_config *config)
+struct engine *engine_new(const struct module_flags *flags,
+                          bool priority_requests)
 {
     struct engine *engine = mem_zalloc(sizeof(*engine));
 
-    engine->config = *config;
+    engine->flags = *flags;
+    engine->priority_requests = priority_requests;
     return engine;
 }
 
@@ -106,7 +108,7 @@ static void set_raft_config(const struct engine *engine,
     raft_config_init(config);
     config->id = engine->member_id;
     config->election_tick = engine_election_ticks(engine);
-    config->pre_vote = engine->config.pre_vote;
+    config->pre_vote = engine->flags.pre_vote;
     config->max_size_per_msg = MESSAGE_BYTES;
     config->max_inflight_bytes = write_limits()->inflight_bytes;
     config->max_inflight_msgs = INFLIGHT_MESSAGES;
@@ -220,7 +222,7 @@ static void start_ids(struct engine *engine)
 
 void engine_start(struct engine *engine)
 {
-    uint64_t every_ms = engine->config.heartbeat_ms;
+    uint64_t every_ms = engine->flags.heartbeat_ms;
 
     start_ids(engine);
     /* The transport must have started its prepare handle already. libuv runs

@@ -16,7 +16,7 @@
 /* Returns the length of one member's time slot, which must fit a round of votes. */
 static uint64_t turn_ms(const struct engine *engine)
 {
-    return engine->config.heartbeat_ms / 2 + 1;
+    return engine->flags.heartbeat_ms / 2 + 1;
 }
 
 /* Staggers the voters by id. Simultaneous candidates would split the vote. */
@@ -27,7 +27,7 @@ static uint64_t first_turn_ms(const struct engine *engine, uint64_t died)
 
     for (size_t i = 0; i < voters->count; i++)
         before += voters->ids[i] != died && voters->ids[i] < engine->member_id;
-    return engine->config.heartbeat_ms / 20 + before * turn_ms(engine);
+    return engine->flags.heartbeat_ms / 20 + before * turn_ms(engine);
 }
 
 /* Returns true if an election has begun, a leader is known, this member's WAL

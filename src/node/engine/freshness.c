@@ -20,7 +20,7 @@
 static bool slept(const struct engine *engine)
 {
     return clock_mono_ns() - engine->freshness.last_tick_ns >
-           3 * engine->config.heartbeat_ms * NS_PER_MS;
+           3 * engine->flags.heartbeat_ms * NS_PER_MS;
 }
 
 uint64_t engine_longest_pause_ns(const struct engine *engine)

@@ -108,7 +108,7 @@ static void publish_availability(struct engine *engine,
 
     atomic_store(&engine->status.outage, now.outage);
     atomic_store(&engine->status.has_lost_leader, now.has_lost_leader);
-    if (engine->config.redirect_clients)
+    if (engine->flags.redirect_clients)
         log_redirection(before, now.availability);
 }
 

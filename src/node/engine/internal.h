@@ -11,7 +11,8 @@
 #define INFLIGHT_MESSAGES 2048
 
 struct engine {
-    struct engine_config config;
+    struct module_flags flags;
+    bool priority_requests; /* see engine_new */
     uint64_t member_id;
     const struct engine_hooks *hooks;
     void *arg;

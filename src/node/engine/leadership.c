@@ -269,7 +269,7 @@ void engine_settle_ticks(struct engine *engine, uint64_t now_ns)
 
     if (l->ticks_settled)
         return;
-    if (!engine->config.election_tick_advance || engine->leader != RAFT_NONE ||
+    if (!engine->flags.election_tick_advance || engine->leader != RAFT_NONE ||
         now_ns - l->opened_ns > SETTLE_NS) {
         l->ticks_settled = true;
         return;

@@ -63,7 +63,7 @@ static uint64_t find_preferred(struct engine *engine)
 {
     struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
     size_t n = raft_progress(engine->raft, progress, RAFT_CONF_CHANGES_MAX);
-    uint64_t own = engine->config.leader_priority;
+    uint64_t own = engine->flags.leader_priority;
     unsigned needed = own == 0 ? 1 : STEADY_CHECKS;
     uint64_t highest = own;
     uint64_t best = RAFT_NONE;
@@ -113,7 +113,7 @@ void engine_check_priority(struct engine *engine, uint64_t now_ns)
 
     raft_status(engine->raft, &status);
     p->offered =
-        is_fit_to_lead(engine, now_ns) ? engine->config.leader_priority : 0;
+        is_fit_to_lead(engine, now_ns) ? engine->flags.leader_priority : 0;
     if (status.role == RAFT_LEADER &&
         now_ns < p->checked_ns + engine_election_ns(engine) / 2)
         return;

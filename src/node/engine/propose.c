@@ -239,8 +239,8 @@ static int why_refused(const struct engine *engine,
 {
     /* With `priority_requests`, lease revocations have a higher limit, so that
      * expired leases are still revoked while other writes are refused. */
-    bool has_priority = engine->config.priority_requests &&
-                        request->kind == REQUEST_LEASE_REVOKE;
+    bool has_priority =
+        engine->priority_requests && request->kind == REQUEST_LEASE_REVOKE;
     enum write_action action =
         write_decide(has_priority ? WRITE_PRIORITY_PROPOSAL : WRITE_PROPOSAL,
                      (struct write_load){.unapplied_entries = behind});

@@ -219,14 +219,15 @@ void maintenance_auto_defrag(struct maintenance *maintenance, uint64_t now_ns)
 {
     struct auto_defrag *d = maintenance->auto_defrag;
 
-    if (!maintenance->config->auto_defrag)
+    if (!maintenance->config->flags.auto_defrag)
         return;
     if (d == NULL) {
         d = maintenance->auto_defrag = mem_zalloc(sizeof(*d));
         d->maintenance = maintenance;
         d->unwanted_ns = now_ns;
         d->policy = (struct defrag_policy){
-            .threshold_mib = maintenance->config->auto_defrag_threshold_mib,
+            .threshold_mib =
+                maintenance->config->flags.auto_defrag_threshold_mib,
             .quota_bytes = maintenance->domain->quota_bytes};
     }
     if (!d->busy)

@@ -336,9 +336,9 @@ void maintenance_check_corruption(struct maintenance *maintenance,
 {
     const struct node_config *config = maintenance->config;
 
-    if (config->corrupt_check_ns > 0 &&
-        is_due(&maintenance->corrupt_due_ns, config->corrupt_check_ns,
-               now_ns) &&
+    if (config->flags.corrupt_check_ns != 0 &&
+        is_due(&maintenance->corrupt_due_ns,
+               (uint64_t)config->flags.corrupt_check_ns, now_ns) &&
         engine_is_leader(maintenance->engine) &&
         maintenance->corrupt_check == NULL)
         start_full(maintenance, &maintenance->corrupt_check);

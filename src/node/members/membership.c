@@ -39,7 +39,7 @@ static int may_add(struct members *members, const struct cluster_member *member)
 {
     size_t voters = voters_of_cluster(members);
 
-    if (!members->config->strict_reconfig)
+    if (!members->config->flags.strict_reconfig)
         return 0;
     if (!member->is_learner && !cluster_may_add_voter(members->domain->cluster))
         return ERR_NOT_ENOUGH_STARTED;
@@ -65,7 +65,7 @@ static int may_remove(const struct members *members, uint64_t id)
     size_t voters = voters_of_cluster(members);
     size_t active;
 
-    if (!members->config->strict_reconfig ||
+    if (!members->config->flags.strict_reconfig ||
         (member != NULL && member->is_learner))
         return 0;
     if (!cluster_may_remove_voter(members->domain->cluster, id))

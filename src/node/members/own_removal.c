@@ -16,7 +16,7 @@ static bool dials_a_voter(const struct members *members)
  * without those, for example if the other voter's registered peer URL is wrong. */
 static bool can_be_refused(const struct members *members)
 {
-    return members->undialed_ms < members->config->election_ms;
+    return members->undialed_ms < members->config->flags.election_ms;
 }
 
 static enum raft_own_removal own_removal_of(const struct members *members)

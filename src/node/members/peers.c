@@ -20,7 +20,7 @@
 static void watch_heartbeat(struct members *members,
                             const struct raft_message *message, uint64_t now_ns)
 {
-    uint64_t allowed_ns = 2 * members->config->heartbeat_ms * NS_PER_MS;
+    uint64_t allowed_ns = 2 * members->config->flags.heartbeat_ms * NS_PER_MS;
     uint64_t since_ns = now_ns - members->last_beat_ns;
 
     if (members->last_beat_ns == 0 || since_ns <= allowed_ns)
@@ -117,8 +117,8 @@ void members_connect(struct members *members, struct peers_config *config,
     config->prefers_tls = own->peer_prefers_tls;
     config->version = CLUSTER_API_VERSION;
     config->min_cluster_version = CLUSTER_MIN_VERSION;
-    config->heartbeat_ms = own->heartbeat_ms;
-    config->election_ms = own->election_ms;
+    config->heartbeat_ms = own->flags.heartbeat_ms;
+    config->election_ms = own->flags.election_ms;
     config->read_timeout_ms = own->peer_read_timeout_ms;
     config->write_timeout_ms = own->peer_write_timeout_ms;
     members->started_ms = clock_wall_ns() / NS_PER_MS;

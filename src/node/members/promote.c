@@ -46,7 +46,7 @@ static int may_promote(const struct members *members, uint64_t id)
 {
     int err = check_ready(members, id);
 
-    if (err == 0 && members->config->strict_reconfig &&
+    if (err == 0 && members->config->flags.strict_reconfig &&
         !cluster_may_promote(members->domain->cluster))
         err = ERR_NOT_ENOUGH_STARTED;
     return err;

@@ -41,7 +41,7 @@ static void announce_to(const struct restore_announcer *announcer,
     struct peer_fetch fetch = {.url = url,
                                .path = COMPARE_PATH,
                                .request = bytes_of_string(request),
-                               .timeout_ms = config->election_ms};
+                               .timeout_ms = config->flags.election_ms};
 
     (void)remote_fetch(config, &fetch, NULL);
     buf_close(&fetch.body);
@@ -54,7 +54,7 @@ static void *run_announcer(void *arg)
     const struct node_config *config = announcer->config;
 
     (void)pthread_setname_np(pthread_self(), "announce");
-    while (!is_stopped_within(announcer, config->election_ms))
+    while (!is_stopped_within(announcer, config->flags.election_ms))
         for (const char *const *url = config->initial_peer_urls;
              *url != NULL && !is_stopped_within(announcer, 0); url++)
             announce_to(announcer, *url);

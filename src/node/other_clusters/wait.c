@@ -11,7 +11,8 @@ static void set_wait_end(struct other_clusters *others)
 {
     others->wait_ends_ns =
         clock_mono_ns() +
-        (WAIT_ELECTIONS * others->members->config->election_ms * NS_PER_MS);
+        (WAIT_ELECTIONS * others->members->config->flags.election_ms *
+         NS_PER_MS);
 }
 
 static void end_wait_for_peers(struct other_clusters *others)

@@ -161,7 +161,7 @@ static void probe_sources(struct damage *damage)
         .path = REPAIR_PATH,
         .body = bytes_of(damage->request.data, damage->request.len),
         .response_max = REPAIR_RESPONSE_MAX,
-        .timeout_ms = SEARCH_ELECTIONS * damage->config->election_ms,
+        .timeout_ms = SEARCH_ELECTIONS * damage->config->flags.election_ms,
         .responded = on_probe_response,
         .ended = on_probes_ended,
     };

@@ -113,7 +113,7 @@ static void extend_deadline(struct repair *repair)
 {
     repair->deadline_ns =
         clock_mono_ns() +
-        WAIT_ELECTIONS * repair->target.config->election_ms * NS_PER_MS;
+        WAIT_ELECTIONS * repair->target.config->flags.election_ms * NS_PER_MS;
 }
 
 /* ---- asking ---- */
@@ -314,8 +314,8 @@ static void open_repair_transport(struct repair *repair)
         .prefers_tls = target->config->peer_prefers_tls,
         .version = CLUSTER_API_VERSION,
         .min_cluster_version = CLUSTER_MIN_VERSION,
-        .heartbeat_ms = target->config->heartbeat_ms,
-        .election_ms = target->config->election_ms,
+        .heartbeat_ms = target->config->flags.heartbeat_ms,
+        .election_ms = target->config->flags.election_ms,
         .read_timeout_ms = target->config->peer_read_timeout_ms,
         .write_timeout_ms = target->config->peer_write_timeout_ms,
         .snap_dir = repair->snap_dir.text,

@@ -96,8 +96,8 @@ static int check_wal_reaches_store(const struct repair_target *target,
 int repair_target_open(struct repair_target *target, struct errmsg *msg)
 {
     const struct node_config *config = target->config;
-    struct wal_options options = {.unsafe_no_fsync = config->unsafe_no_fsync,
-                                  .tail_only = true};
+    struct wal_options options = {
+        .unsafe_no_fsync = config->flags.unsafe_no_fsync, .tail_only = true};
     struct data_path wal_dir = data_wal_path(config->data_dir, config->wal_dir);
     /* wal_open takes the WAL's lock, so the repair fails if another member
      * process has this WAL open. */
@@ -106,7 +106,7 @@ int repair_target_open(struct repair_target *target, struct errmsg *msg)
     if (err == 0)
         err = identity_read_file(wal_dir.text, target->log.metadata.node_id,
                                  &target->identity, msg);
-    if (err == 0 && config->force_new_cluster && !target->identity.forced)
+    if (err == 0 && config->flags.force_new_cluster && !target->identity.forced)
         err = err_set(msg, ERR_INVALID, "--force-new-cluster is set");
     if (err == 0)
         err = repair_undo_rename(config, msg);

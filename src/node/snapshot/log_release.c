@@ -216,7 +216,7 @@ static bool is_alone(const struct raft_conf_state *conf)
 struct wal_keep snapshotter_log_limits(const struct snapshotter *snapshotter)
 {
     const struct cluster *cluster = snapshotter->domain->cluster;
-    uint64_t entries = snapshotter->config->catchup_entries;
+    uint64_t entries = snapshotter->config->flags.catchup_entries;
     size_t members = 0;
 
     if (cluster != NULL)
@@ -284,7 +284,8 @@ static void compact_memory(struct snapshotter *snapshotter)
     uint64_t upto = store_flushed_index(snapshotter->domain->store);
     if (upto > engine_applied(engine))
         upto = engine_applied(engine);
-    first = first_by_count(engine, upto, snapshotter->config->catchup_entries);
+    first = first_by_count(engine, upto,
+                           snapshotter->config->flags.catchup_entries);
     /* Skip first_by_bytes if `held` decides the result anyway. That function
      * walks the entries beyond the limits, and millions of them can be held for
      * the recipient of a snapshot. */
@@ -316,7 +317,7 @@ void snapshotter_check(struct snapshotter *snapshotter)
     compact_memory(snapshotter);
     if (snapshotter->under_way ||
         engine_applied(snapshotter->engine) - snapshotter->index <
-            snapshotter->config->snapshot_count)
+            snapshotter->config->flags.snapshot_count)
         return;
     job = mem_zalloc(sizeof(*job));
     job->snapshotter = snapshotter;

@@ -58,7 +58,7 @@ int standing_end_forcing(struct standing *standing, bool by_flag, uint64_t term,
     identity->removed = false;
     identity->first = false;
     identity->forced_history = by_flag;
-    identity->forced = standing->config->force_new_cluster;
+    identity->forced = standing->config->flags.force_new_cluster;
     identity->was_alone = identity->forced;
     identity_stop_waiting(identity);
     standing_choose_history(standing, term);

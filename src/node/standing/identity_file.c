@@ -115,7 +115,7 @@ static void create_identity(struct standing *standing,
      * its peers, if one of them knows it. */
     if ((founds || is_restored) && identity->origin == 0)
         identity->origin = (uint64_t)mvcc_revision(standing->domain->mvcc);
-    if (founds && standing->config->bootstrap_require_all)
+    if (founds && standing->config->flags.bootstrap_require_all)
         for (size_t i = 0; i < start->list.n; i++)
             (void)identity_add(
                 identity, (struct identity_entry){start->list.members[i].id});
@@ -140,7 +140,8 @@ int standing_load_identity(struct standing *standing, const char *wal_dir,
     if (changed)
         create_identity(standing, start, term);
     if (identity_awaited(identity) != 0 &&
-        (!config->bootstrap_require_all || config->force_new_cluster)) {
+        (!config->flags.bootstrap_require_all ||
+         config->flags.force_new_cluster)) {
         identity_stop_waiting(identity);
         changed = true;
     }

@@ -164,7 +164,8 @@ static struct peers_call new_own_url_call(const struct standing *standing)
     struct peers_call call = standing_process_call(standing);
 
     if (standing->is_copy)
-        call.timeout_ms = FENCED_CALL_ELECTIONS * standing->config->election_ms;
+        call.timeout_ms =
+            FENCED_CALL_ELECTIONS * standing->config->flags.election_ms;
     return call;
 }
 

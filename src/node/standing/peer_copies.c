@@ -67,7 +67,7 @@ void standing_put_process(const struct standing *standing, struct buf *out)
 /* Returns how long a registered peer URL may take to name its process. */
 static uint64_t process_timeout_ms(const struct standing *standing)
 {
-    return standing->config->election_ms / 2;
+    return standing->config->flags.election_ms / 2;
 }
 
 struct peers_call standing_process_call(const struct standing *standing)

@@ -51,7 +51,7 @@ static struct peer_fetch fetch_path(const struct boot *boot, const char *url,
                            .response_max = RESPONSE_MAX};
 
     if (strcmp(path, QUORUM_PATH) == 0)
-        f.timeout_ms += QUORUM_ELECTIONS * config->election_ms;
+        f.timeout_ms += QUORUM_ELECTIONS * config->flags.election_ms;
     if (remote_fetch(config, &f, NULL) < 0)
         f.status = 0;
     return f;

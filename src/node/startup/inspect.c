@@ -314,7 +314,7 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
 {
     struct startup *startup = boot->startup;
     struct wal_options options = {
-        .unsafe_no_fsync = startup->config->unsafe_no_fsync,
+        .unsafe_no_fsync = startup->config->flags.unsafe_no_fsync,
         .tail_only = true,
         .keep = snapshotter_log_limits(startup->snapshotter),
     };
@@ -363,7 +363,7 @@ static int inspect_requests(struct boot *boot, struct errmsg *msg)
     startup_set(&boot->facts, config->resizable ? RESIZE_ON : RESIZE_OFF);
     if (recovers)
         startup_set(&boot->facts, INSTRUCTION_RECOVER);
-    else if (config->force_new_cluster)
+    else if (config->flags.force_new_cluster)
         startup_set(&boot->facts, INSTRUCTION_FORCE);
     if (err == ERR_NOTFOUND)
         return 0;

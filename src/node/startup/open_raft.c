@@ -32,7 +32,7 @@ static int create_wal(struct boot *boot, struct errmsg *msg)
 {
     struct startup *startup = boot->startup;
     struct wal_options options = {.unsafe_no_fsync =
-                                      startup->config->unsafe_no_fsync};
+                                      startup->config->flags.unsafe_no_fsync};
     struct wal_metadata *ids = &boot->log.metadata;
     int err = 0;
 
@@ -117,7 +117,7 @@ static int load_member(struct boot *boot, enum startup_action action,
     if (err < 0)
         return err;
     return standing_note_force_flag(startup->standing,
-                                    startup->config->force_new_cluster &&
+                                    startup->config->flags.force_new_cluster &&
                                         action != ACTION_FORCE,
                                     action == ACTION_RUN, msg);
 }
@@ -239,7 +239,7 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
     if (err == 0)
         log_member_start(boot);
     if (err == 0 && action == ACTION_RUN && startup->config->initial_check &&
-        !startup->config->force_new_cluster && !boot_log_is_empty(boot))
+        !startup->config->flags.force_new_cluster && !boot_log_is_empty(boot))
         err = run_initial_check(startup, msg);
     return err;
 }

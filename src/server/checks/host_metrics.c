@@ -160,7 +160,7 @@ void host_metrics_open(const struct config *config)
                1);
     set_host_gauge("chorad_election_timeout_seconds",
                    "The value of --election-timeout.",
-                   (double)config->election_timeout_ms / 1000);
+                   (double)config->flags.election_ms / 1000);
     set_host_gauge("chorad_memory_limit_bytes",
                    "The smaller of the RAM and the cgroup's limit, at startup.",
                    usage_memory_limit("/proc/self"));

@@ -100,8 +100,8 @@ void setting_metrics_open(const struct config *c)
             (c->backup.url[0] != '\0' ||
              fnmatch("backup-!(url)", name, FNM_EXTMATCH) != 0))
             export_and_free(name, host_setting_text(c, name));
-    export_bool("unsafe-no-fsync", c->unsafe_no_fsync);
-    export_bool("force-new-cluster", c->force_new_cluster);
+    export_bool("unsafe-no-fsync", c->flags.unsafe_no_fsync);
+    export_bool("force-new-cluster", c->flags.force_new_cluster);
     export_and_free("data-dir", absolute_path(c->data_dir));
     export_and_free("wal-dir", absolute_path(c->wal_dir));
     export_text("cert-file", c->client_tls.cert_file);

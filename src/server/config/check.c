@@ -196,8 +196,8 @@ static int check_cluster(const struct config *config, struct errmsg *msg)
  * occasional lost heartbeat does not cause an election. */
 static int check_timing(const struct config *config, struct errmsg *msg)
 {
-    unsigned long long tick = config->heartbeat_interval_ms;
-    unsigned long long election = config->election_timeout_ms;
+    unsigned long long tick = config->flags.heartbeat_ms;
+    unsigned long long election = config->flags.election_ms;
 
     if (tick == 0)
         return err_set(msg, ERR_INVALID,
@@ -296,7 +296,7 @@ static int check_features(struct config *config, struct errmsg *msg)
                        "distributed tracing configurition is not valid: "
                        "(tracing sampling rate must be %s)",
                        rate < 0 ? "positive" : "less than 1000000");
-    if (config->leader_priority > MAX_LEADER_PRIORITY)
+    if (config->flags.leader_priority > MAX_LEADER_PRIORITY)
         return err_set(
             msg, ERR_INVALID,
             "--leader-priority is too large: use a number from 0 to %d",
@@ -370,7 +370,7 @@ int config_check(struct config *config, struct errmsg *msg)
     if (check_compaction(config, msg) < 0 || check_features(config, msg) < 0 ||
         check_tls(config, msg) < 0 || check_backup(config, msg) < 0)
         return ERR_INVALID;
-    if (config->audit_log_bytes < MIN_AUDIT_LOG_BYTES)
+    if (config->flags.audit_bytes < MIN_AUDIT_LOG_BYTES)
         return err_set(msg, ERR_INVALID,
                        "--audit-log-size must be at least 1MB; to keep no "
                        "audit log, leave --audit-log empty");

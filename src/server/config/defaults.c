@@ -118,20 +118,18 @@ static void or_default(int64_t *field, int64_t value)
  * negative value. */
 static void settle_numbers(struct config *config, const struct config *defaults)
 {
-    if (config->snapshot_count == 0)
-        config->snapshot_count = defaults->snapshot_count;
-    if (config->snapshot_catchup_entries == 0)
-        config->snapshot_catchup_entries = defaults->snapshot_catchup_entries;
+    if (config->flags.snapshot_count == 0)
+        config->flags.snapshot_count = defaults->flags.snapshot_count;
+    if (config->flags.catchup_entries == 0)
+        config->flags.catchup_entries = defaults->flags.catchup_entries;
     if (config->quota_backend_bytes == 0)
         config->quota_backend_bytes = DEFAULT_QUOTA_BYTES;
-    or_default(&config->backend_batch_interval_ns, DEFAULT_FLUSH_INTERVAL_NS);
+    or_default(&config->flags.flush_interval_ns, DEFAULT_FLUSH_INTERVAL_NS);
     or_default(&config->backend_batch_limit, DEFAULT_FLUSH_OPS);
     or_default(&config->compaction_batch_limit, DEFAULT_COMPACT_BATCH);
-    or_default(&config->compaction_sleep_interval_ns, DEFAULT_COMPACT_PAUSE_NS);
-    or_default(&config->watch_progress_notify_interval_ns,
-               10 * (int64_t)NS_PER_MIN);
-    or_default(&config->warning_unary_request_duration_ns,
-               defaults->warning_unary_request_duration_ns);
+    or_default(&config->flags.compact_pause_ns, DEFAULT_COMPACT_PAUSE_NS);
+    or_default(&config->flags.watch_progress_ns, 10 * (int64_t)NS_PER_MIN);
+    or_default(&config->flags.warn_unary_ns, defaults->flags.warn_unary_ns);
     /* etcd's peer transport has the same minimum. */
     if (config->raft_read_timeout_ns < RAFT_TIMEOUT_MIN)
         config->raft_read_timeout_ns = RAFT_TIMEOUT_MIN;

@@ -88,7 +88,7 @@ void client_server_open(struct client_server *server)
     if (c->enable_grpc_gateway || has_console)
         server->gateway =
             gateway_open(server->rpc, settings_for_rpc(c).max_recv_bytes,
-                         c->redirect_clients);
+                         c->flags.redirect_clients);
     if (c->enable_grpc_gateway)
         routes_set_gateway(server->routes, server->gateway);
     if (has_console)

@@ -29,7 +29,7 @@ static void check_availability_if_due(uv_prepare_t *handle)
 {
     struct server *server = handle->data;
     uint64_t every_ms =
-        server->config->election_timeout_ms / SERVICES_CHECKS_PER_ELECTION;
+        server->config->flags.election_ms / SERVICES_CHECKS_PER_ELECTION;
     uint64_t now_ms = uv_now(&server->loop);
 
     if (now_ms < server->availability_due_ms)
@@ -52,8 +52,7 @@ static void start_availability_checks(struct server *server)
 static void start_watch_tick(struct server *server)
 {
     uint64_t every_ms =
-        (uint64_t)server->config->watch_progress_notify_interval_ns /
-        NS_PER_MS / 10;
+        (uint64_t)server->config->flags.watch_progress_ns / NS_PER_MS / 10;
 
     if (every_ms < 10)
         every_ms = 10;

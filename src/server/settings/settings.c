@@ -1,5 +1,6 @@
 /* Converts the configuration into the settings of the node, the services, the
- * gRPC server, the HTTP routes and the console. */
+ * gRPC server, the HTTP routes and the console. chorad/module_flags.h has the flags that
+ * need no conversion. */
 #include "settings.h"
 
 #include "chorad/base/units.h"
@@ -75,38 +76,22 @@ static bool follows_restores(const struct config *c)
 struct node_config settings_for_node(const struct config *c)
 {
     return (struct node_config){
+        .flags = c->flags,
         .name = c->name,
         .data_dir = c->data_dir,
         .wal_dir = null_if_empty(c->wal_dir),
-        .heartbeat_ms = c->heartbeat_interval_ms,
-        .election_ms = c->election_timeout_ms,
         .peer_read_timeout_ms = ms_of(c->raft_read_timeout_ns),
         .peer_write_timeout_ms = ms_of(c->raft_write_timeout_ns),
-        .leader_priority = c->leader_priority,
-        .redirect_clients = c->redirect_clients,
-        .pre_vote = c->pre_vote,
-        .election_tick_advance = c->initial_election_tick_advance,
-        .strict_reconfig = c->strict_reconfig_check,
         .max_learners = c->max_learners < 0 ? 0 : (size_t)c->max_learners,
-        .snapshot_count = c->snapshot_count,
-        .catchup_entries = c->snapshot_catchup_entries,
         .max_wals = clamp_u32(c->max_wals),
-        .unsafe_no_fsync = c->unsafe_no_fsync,
-        .bootstrap_require_all = c->bootstrap_require_all,
         .auto_rejoin = c->auto_rejoin,
         .follows_restores = follows_restores(c),
         .resizable = c->start_empty_after != NULL,
         .start_empty_after = c->start_empty_after,
-        .force_new_cluster = c->force_new_cluster,
         .quota_bytes = c->quota_backend_bytes,
-        .flush_interval_ns = (uint64_t)c->backend_batch_interval_ns,
         .flush_ops = clamp_u32((uint64_t)c->backend_batch_limit),
-        .defrag_threshold_mib = c->bootstrap_defrag_threshold_megabytes,
-        .auto_defrag = c->auto_defrag,
-        .auto_defrag_threshold_mib = c->auto_defrag_threshold_megabytes,
         .memory_bytes = (uint64_t)usage_memory_limit("/proc/self"),
         .compact_batch = clamp_u32((uint64_t)c->compaction_batch_limit),
-        .compact_pause_ns = (uint64_t)c->compaction_sleep_interval_ns,
         .ends_process = true,
         .checkpoint_ns = ns_or_zero(c->index_checkpoint_interval_ns),
         .compact_mode = c->compaction_mode == CONFIG_COMPACT_REVISION
@@ -115,7 +100,6 @@ struct node_config settings_for_node(const struct config *c)
         .compact_retention = c->compaction_mode == CONFIG_COMPACT_OFF
                                  ? 0
                                  : c->compaction_retention,
-        .corrupt_check_ns = (uint64_t)c->corrupt_check_time_ns,
         .compact_check_ns = config_gate(c, CONFIG_GATE_CompactHashCheck)
                                 ? (uint64_t)c->compact_hash_check_time_ns
                                 : 0,
@@ -124,8 +108,6 @@ struct node_config settings_for_node(const struct config *c)
         .backup = settings_for_backup(&c->backup),
         .initial_check = config_gate(c, CONFIG_GATE_InitialCorruptCheck),
         .audit_dir = null_if_empty(c->audit_log),
-        .audit_bytes = c->audit_log_bytes,
-        .warn_apply_ns = (uint64_t)c->warning_apply_duration_ns,
         .lease_checkpoint = config_gate(c, CONFIG_GATE_LeaseCheckpoint),
         .lease_checkpoint_persist =
             config_gate(c, CONFIG_GATE_LeaseCheckpointPersist),
@@ -136,11 +118,9 @@ struct node_config settings_for_node(const struct config *c)
 struct services_config settings_for_services(const struct config *c)
 {
     return (struct services_config){
+        .flags = c->flags,
         .max_request_bytes = request_max(c),
         .max_txn_ops = clamp_u32(c->max_txn_ops),
-        .warn_unary_ns = (uint64_t)c->warning_unary_request_duration_ns,
-        .warn_apply_ns = (uint64_t)c->warning_apply_duration_ns,
-        .watch_progress_ns = (uint64_t)c->watch_progress_notify_interval_ns,
         .quota_bytes = c->quota_backend_bytes,
         .stop_on_defrag = config_gate(c, CONFIG_GATE_StopGRPCServiceOnDefrag),
     };
@@ -165,25 +145,18 @@ struct rpc_config settings_for_rpc(const struct config *c)
 
 struct routes_config settings_for_routes(const struct config *c)
 {
-    return (struct routes_config){
-        .cors = (const char *const *)c->cors.items,
-        .n_cors = c->cors.n,
-        .hosts = (const char *const *)c->host_whitelist.items,
-        .n_hosts = c->host_whitelist.n,
-    };
+    return (struct routes_config){.flags = c->flags};
 }
 
 struct console_config settings_for_console(const struct config *c)
 {
     return (struct console_config){
+        .flags = c->flags,
         .name = c->name,
         .etcd_version = CONFIG_ETCD_VERSION,
         .urls = {&c->listen_console_urls, &c->advertise_console_urls,
                  &c->listen_client_urls, &c->advertise_client_urls,
                  &c->initial_advertise_peer_urls},
-        .hosts = (const char *const *)c->console_hosts.items,
-        .n_hosts = c->console_hosts.n,
-        .read_only = c->console_read_only,
         .max_txn_ops = clamp_u32(c->max_txn_ops),
         .max_request_bytes = request_max(c),
     };

@@ -65,7 +65,7 @@ SIM_WRAP(int, startup_force_alone, struct startup *startup,
 {
     int err = __real_startup_force_alone(startup, log, applied, msg);
 
-    if (err == 0 && !startup->config->force_new_cluster &&
+    if (err == 0 && !startup->config->flags.force_new_cluster &&
         recovery_stage == SURVIVOR_UNCHANGED)
         recovery_stage = SURVIVOR_ALONE;
     return err;

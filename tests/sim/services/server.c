@@ -99,7 +99,7 @@ void server_open(struct life *life)
     if (server_settings.has_senders)
         server->senders = senders_start(shards_at(server->shards, 0));
     start_timer(server, &server->watch_tick, on_watch_tick,
-                config.watch_progress_ns / SIM_MS / 10);
+                config.flags.watch_progress_ns / SIM_MS / 10);
     start_timer(server, &server->leader_tick, on_leader_tick,
                 ELECTION_MS / SERVICES_CHECKS_PER_ELECTION);
     servers[life->slot] = server;

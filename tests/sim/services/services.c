@@ -39,15 +39,16 @@ static void choose(void)
     server_settings.memory_budget =
         plant_chance(FOCUS_SENDERS, 500) ? sim_between(16, 256) << 10 : 0;
     server_settings.services = (struct services_config){
-        .warn_unary_ns = 300 * SIM_MS,
-        .warn_apply_ns = 100 * SIM_MS,
+        .flags.warn_unary_ns = 300 * SIM_MS,
+        .flags.warn_apply_ns = 100 * SIM_MS,
         .bcrypt_cost = AUTH_COST_MIN,
     };
     server_settings.services.max_request_bytes =
         sim_chance(400) ? sim_between(500, 4000) : 1 << 20;
     server_settings.services.max_txn_ops =
         sim_chance(200) ? (uint32_t)sim_between(4, 20) : 128;
-    server_settings.services.watch_progress_ns = sim_between(1, 3) * SIM_S;
+    server_settings.services.flags.watch_progress_ns =
+        sim_between(1, 3) * SIM_S;
     server_settings.services.stop_on_defrag = sim_chance(500);
     if (plant_chance(FOCUS_AUTH, 300))
         auth = sim_chance(600) ? SIMPLE_TOKENS : JWT_TOKENS;

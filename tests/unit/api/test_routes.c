@@ -478,10 +478,12 @@ static void test_surfaces(void **state)
 
 static void test_access(void **state)
 {
-    static const char *const cors[] = {"http://good"};
-    static const char *const hosts[] = {"a", "b"};
+    static char good[] = "http://good", a[] = "a", b[] = "b";
+    static char *cors[] = {good};
+    static char *hosts[] = {a, b};
     struct routes_config config = {
-        .node = node, .cors = cors, .n_cors = 1, .hosts = hosts, .n_hosts = 2};
+        .node = node,
+        .flags = {.cors = {cors, 1}, .host_whitelist = {hosts, 2}}};
 
     (void)state;
     teardown(state);

@@ -72,14 +72,14 @@ static void *run_member(void *arg)
                                  .peer_urls = member_urls,
                                  .client_urls = member_urls,
                                  .start = member_starts,
-                                 .heartbeat_ms = 10,
-                                 .election_ms = 100,
-                                 .snapshot_count = 10000,
-                                 .catchup_entries = 5000,
+                                 .flags.heartbeat_ms = 10,
+                                 .flags.election_ms = 100,
+                                 .flags.snapshot_count = 10000,
+                                 .flags.catchup_entries = 5000,
                                  .max_learners = 1,
-                                 .unsafe_no_fsync = true,
+                                 .flags.unsafe_no_fsync = true,
                                  .flush_ops = 10000,
-                                 .flush_interval_ns = 100000000,
+                                 .flags.flush_interval_ns = 100000000,
                                  .compact_batch = 1000,
                                  .auth_tokens = tokens,
                                  .bcrypt_cost = 4,
@@ -154,9 +154,10 @@ static int open_member(void **state)
                              .close_local = services_close_local};
     struct services_config services = {.max_request_bytes = 1536 * 1024,
                                        .max_txn_ops = 128,
-                                       .warn_unary_ns = 1, /* each is logged */
-                                       .warn_apply_ns = 1,
-                                       .watch_progress_ns = 50000000,
+                                       .flags.warn_unary_ns =
+                                           1, /* each is logged */
+                                       .flags.warn_apply_ns = 1,
+                                       .flags.watch_progress_ns = 50000000,
                                        .bcrypt_cost = 4,
                                        .stop_on_defrag = true};
 

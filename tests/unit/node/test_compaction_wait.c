@@ -116,7 +116,7 @@ static void a_leader_waits_only_in_its_backlog(void **state)
     /* The cluster waits with it, so the limit applies before it serves. */
     engine.term = 3;
     engine.apply_waits = true;
-    engine.config.heartbeat_ms = 5000;
+    engine.flags.heartbeat_ms = 5000;
     quota_count_wait(&quota);
     assert_false(waits(&engine));
 }

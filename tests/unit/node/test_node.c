@@ -103,8 +103,8 @@ static void records_let_the_log_begin_later(void **state)
     struct test_node *n = &nodes->list[0];
     uint64_t index;
 
-    n->config.snapshot_count = 10;
-    n->config.catchup_entries = 5;
+    n->config.flags.snapshot_count = 10;
+    n->config.flags.catchup_entries = 5;
     started(nodes);
     for (int i = 0; i < 400; i++)
         assert_int_equal(nodes_put(n, "key", "value"), 0);

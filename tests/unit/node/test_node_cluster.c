@@ -218,8 +218,8 @@ static void a_member_that_fell_behind_is_sent_all_of_it(void **state)
     struct test_node *n;
 
     for (size_t i = 0; i < 3; i++) {
-        nodes->list[i].config.snapshot_count = 20;
-        nodes->list[i].config.catchup_entries = 5;
+        nodes->list[i].config.flags.snapshot_count = 20;
+        nodes->list[i].config.flags.catchup_entries = 5;
     }
     nodes_start_all(nodes);
     nodes_stop(late);
@@ -249,8 +249,8 @@ static struct test_node *leave_behind(struct nodes *nodes, uint64_t *late)
 
     memset(value, 'x', sizeof(value) - 1);
     for (size_t i = 0; i < 3; i++) {
-        nodes->list[i].config.snapshot_count = 20;
-        nodes->list[i].config.catchup_entries = 5;
+        nodes->list[i].config.flags.snapshot_count = 20;
+        nodes->list[i].config.flags.catchup_entries = 5;
     }
     nodes_start_all(nodes);
     *late = id_of(&nodes->list[2]);
@@ -429,7 +429,7 @@ static void start_alone(struct test_node *n)
 
     for (size_t i = 0; i < NODES_MAX; i++)
         nodes_stop(&n->all->list[i]);
-    n->config.force_new_cluster = true;
+    n->config.flags.force_new_cluster = true;
     nodes_start(n);
     nodes_until(n->all, n->ready);
     (void)cluster_members(node_cluster(n->node), &members);
@@ -451,7 +451,7 @@ static void one_is_left_and_goes_on_alone(void **state)
     start_alone(n);
     assert_int_equal(revision(n), 4);
     nodes_stop(n);
-    n->config.force_new_cluster = false;
+    n->config.flags.force_new_cluster = false;
     nodes_start(n);
     nodes_until(nodes, n->ready);
     assert_int_equal(revision(n), 4);
@@ -485,7 +485,7 @@ static void equal_members_find_nothing_wrong(void **state)
     struct test_node *n;
 
     for (size_t i = 0; i < 3; i++) {
-        nodes->list[i].config.corrupt_check_ns = 50000000;
+        nodes->list[i].config.flags.corrupt_check_ns = 50000000;
         nodes->list[i].config.compact_check_ns = 50000000;
     }
     nodes_start_all(nodes);
@@ -505,7 +505,7 @@ static void a_member_that_differs_is_found(void **state)
     struct test_node *n;
 
     for (size_t i = 0; i < 3; i++)
-        nodes->list[i].config.corrupt_check_ns = 50000000;
+        nodes->list[i].config.flags.corrupt_check_ns = 50000000;
     nodes_start_all(nodes);
     n = follower_of(nodes);
     /* Behind the log's back. */

@@ -275,8 +275,8 @@ static struct bench *open_bench(size_t voters)
     assert_int_equal(uv_timer_init(&b->loop, &b->limit), 0);
     b->limit.data = b;
     engine->member_id = SELF;
-    engine->config =
-        (struct engine_config){.heartbeat_ms = 50, .election_ms = 10000};
+    engine->flags =
+        (struct module_flags){.heartbeat_ms = 50, .election_ms = 10000};
     assert_int_equal(engine_init(engine, &b->loop, &hooks, b, &msg), 0);
     for (size_t i = 1; i <= voters; i++)
         raft_ids_add(&engine->conf.voters, i);

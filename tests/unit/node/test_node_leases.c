@@ -52,8 +52,8 @@ static int set_up(void **state)
     leases_open(&l->leases);
     l->engine.role = RAFT_LEADER;
     l->engine.term = 1;
-    l->engine.config.heartbeat_ms = 100;
-    l->engine.config.election_ms = 1000;
+    l->engine.flags.heartbeat_ms = 100;
+    l->engine.flags.election_ms = 1000;
     l->engine.freshness.last_tick_ns = clock_mono_ns();
     l->engine.applied = 4;
     atomic_store(&l->engine.status.commit, 5);

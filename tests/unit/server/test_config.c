@@ -65,9 +65,9 @@ static void test_defaults(void **state)
     assert_int_equal(load(&f, WORDS(), NULL), CONFIG_RUN);
     assert_string_equal(c->name, "default");
     assert_string_equal(c->data_dir, "");
-    assert_int_equal(c->snapshot_count, 10000);
-    assert_int_equal(c->heartbeat_interval_ms, 100);
-    assert_int_equal(c->election_timeout_ms, 1000);
+    assert_int_equal(c->flags.snapshot_count, 10000);
+    assert_int_equal(c->flags.heartbeat_ms, 100);
+    assert_int_equal(c->flags.election_ms, 1000);
     assert_string_equal(c->listen_peer_urls.items[0].text,
                         "http://localhost:2380");
     assert_int_equal(c->listen_client_urls.n, 1);
@@ -76,12 +76,12 @@ static void test_defaults(void **state)
     assert_int_equal(c->max_request_bytes, 1572864);
     assert_true(c->max_concurrent_streams == UINT32_MAX);
     assert_int_equal(c->grpc_keepalive_interval_ns, 7200 * SECOND_NS);
-    assert_true(c->pre_vote && c->strict_reconfig_check);
+    assert_true(c->flags.pre_vote && c->flags.strict_reconfig);
     assert_string_equal(c->initial_cluster, "default=http://localhost:2380");
     assert_int_equal(c->compaction_mode, CONFIG_COMPACT_OFF);
     assert_int_equal(c->compact_hash_check_time_ns, 60 * SECOND_NS);
     assert_string_equal(c->log_outputs.items[0], "default");
-    assert_string_equal(c->cors.items[0], "*");
+    assert_string_equal(c->flags.cors.items[0], "*");
     assert_int_equal(c->max_learners, 1);
     assert_false(config_is_set(c, "name"));
     assert_false(config_is_set(c, "no-such-flag"));
@@ -100,8 +100,8 @@ static void test_flag_forms(void **state)
                      CONFIG_RUN);
     assert_string_equal(f.config.name, "a");
     assert_string_equal(f.config.data_dir, "b");
-    assert_false(f.config.pre_vote);
-    assert_int_equal(f.config.snapshot_count, 16);
+    assert_false(f.config.flags.pre_vote);
+    assert_int_equal(f.config.flags.snapshot_count, 16);
     assert_true(config_is_set(&f.config, "name"));
     config_close(&f.config);
     /* A value may look like a flag, and the last one counts. */
@@ -139,9 +139,9 @@ static void test_lists(void **state)
     assert_string_equal(f.config.listen_peer_urls.items[0].host, "127.0.0.1");
     assert_int_equal(f.config.log_outputs.n, 2);
     assert_string_equal(f.config.log_outputs.items[0], "stderr");
-    assert_int_equal(f.config.cors.n, 2);
-    assert_string_equal(f.config.cors.items[0], "http://a:1");
-    assert_string_equal(f.config.host_whitelist.items[0], "a");
+    assert_int_equal(f.config.flags.cors.n, 2);
+    assert_string_equal(f.config.flags.cors.items[0], "http://a:1");
+    assert_string_equal(f.config.flags.host_whitelist.items[0], "a");
     assert_string_equal(f.config.cipher_suites.items[0],
                         "TLS_RSA_WITH_RC4_128_SHA");
     config_close(&f.config);
@@ -541,7 +541,7 @@ static void test_variables(void **state)
                    "ETCD_WAL_DIR=", "ETCD_DISCOVERY_PASSWORD=secret")),
         CONFIG_RUN);
     assert_string_equal(f.config.data_dir, "d");
-    assert_false(f.config.pre_vote);
+    assert_false(f.config.flags.pre_vote);
     assert_true(config_is_set(&f.config, "data-dir"));
     assert_false(config_is_set(&f.config, "wal-dir"));
     assert_true(has_note(&f.config, LOG_INFO, "recognized and used",

@@ -190,7 +190,7 @@ static void test_successor_wins(void **state)
                    "--feature-gates=InitialCorruptCheck=false"),
              WORDS("ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=true")),
         CONFIG_RUN);
-    assert_int_equal(config.corrupt_check_time_ns, 2 * SECOND_NS);
+    assert_int_equal(config.flags.corrupt_check_ns, 2 * SECOND_NS);
     assert_false(config_gate(&config, CONFIG_GATE_InitialCorruptCheck));
     expect("ignored because --corrupt-check-time is also set");
     expect("ignored because --feature-gates also sets InitialCorruptCheck");
@@ -296,10 +296,10 @@ static void test_yaml_forms(void **state)
     assert_int_equal(config.n_warnings, 0);
     assert_int_equal(config.quota_backend_bytes, 8000000000);
     assert_int_equal(config.max_wals, 7);
-    assert_int_equal(config.snapshot_count, 1000);
+    assert_int_equal(config.flags.snapshot_count, 1000);
     assert_int_equal(config.compaction_retention, 3600 * SECOND_NS);
-    assert_int_equal(config.watch_progress_notify_interval_ns, 600 * SECOND_NS);
-    assert_int_equal(config.corrupt_check_time_ns, 1500000000);
+    assert_int_equal(config.flags.watch_progress_ns, 600 * SECOND_NS);
+    assert_int_equal(config.flags.corrupt_check_ns, 1500000000);
     assert_true(config.peer_tls.client_cert_auth);
     assert_string_equal(config.peer_tls.cert_file, "c");
     assert_string_equal(config.peer_tls.key_file, "b");
@@ -435,7 +435,7 @@ static void test_units(void **state)
                                "scrub-interval: 5000000000\n"),
                      CONFIG_RUN);
     assert_int_equal(config.memory_budget_megabytes, 1024);
-    assert_int_equal(config.auto_defrag_threshold_megabytes, 1);
+    assert_int_equal(config.flags.auto_defrag_threshold_mib, 1);
     assert_int_equal(config.backup.retention_ns, SECOND_NS * 204 * 3600);
     assert_int_equal(config.scrub_interval_ns, 5 * SECOND_NS);
     assert_int_equal(load(WORDS(), WORDS("ETCD_BACKUP_RETENTION=200000d",

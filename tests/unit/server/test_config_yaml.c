@@ -71,9 +71,9 @@ static void test_top_level(void **state)
         0);
     assert_string_equal(c->name, "x");
     assert_string_equal(c->data_dir, "/d");
-    assert_int_equal(c->snapshot_count, 5);
+    assert_int_equal(c->flags.snapshot_count, 5);
     assert_int_equal(c->quota_backend_bytes, 0x10000000);
-    assert_false(c->pre_vote);
+    assert_false(c->flags.pre_vote);
     assert_string_equal(c->wal_dir, "");
     assert_int_equal(c->grpc_keepalive_timeout_ns, 5000000000);
     assert_int_equal(c->listen_peer_urls.n, 2);
@@ -82,7 +82,7 @@ static void test_top_level(void **state)
     assert_int_equal(c->max_concurrent_streams, 7);
     assert_int_equal(c->log_outputs.n, 2);
     assert_string_equal(c->cipher_suites.items[0], "TLS_RSA_WITH_RC4_128_SHA");
-    assert_string_equal(c->host_whitelist.items[0], "a");
+    assert_string_equal(c->flags.host_whitelist.items[0], "a");
     assert_true(config_gate(c, CONFIG_GATE_InitialCorruptCheck));
     assert_true(c->socket_reuse_port);
     assert_true(config_is_set(c, "name"));

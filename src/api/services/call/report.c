@@ -163,8 +163,8 @@ static void log_slow_read(const struct call_report *r, const char *error,
                    "range_response_count:%" PRId64 " size:%zu",
                    r->response_count, r->response_bytes);
     line.fields[line.n++] = LOG_NS("took", r->read_ns);
-    line.fields[line.n++] =
-        LOG_NS("expected-duration", r->services->config.warn_apply_ns);
+    line.fields[line.n++] = LOG_NS(
+        "expected-duration", (uint64_t)r->services->config.flags.warn_apply_ns);
     line.fields[line.n++] = LOG_STR("prefix", r->read_prefix);
     line.fields[line.n++] = LOG_STR("request", r->request);
     line.fields[line.n++] = LOG_STR("response", response);
@@ -220,12 +220,14 @@ void call_report_end(struct call_report *r, const char *error)
 
     if (r->n_phases > 0)
         r->phases[r->n_phases - 1].end_ns = now_ns;
-    if (r->read_prefix != NULL && r->read_ns > config->warn_apply_ns) {
+    if (r->read_prefix != NULL &&
+        r->read_ns > (uint64_t)config->flags.warn_apply_ns) {
         metric_inc(r->services->slow_apply);
         if (log_rate_allows(&read_rate, now_ns, &others))
             log_slow_read(r, error, others);
     }
-    if (!r->may_wait && now_ns - r->start_ns > config->warn_unary_ns &&
+    if (!r->may_wait &&
+        now_ns - r->start_ns > (uint64_t)config->flags.warn_unary_ns &&
         log_rate_allows(&stats_rate, now_ns, &others))
         log_request_stats(r, LOG_WARN, now_ns, error, others);
     else if (log_level() == LOG_DEBUG)
@@ -241,7 +243,8 @@ void call_report(struct rpc_call *call, const char *error)
     struct call_report *r;
 
     if (call->is_reported ||
-        (took_ns <= config->warn_apply_ns && took_ns <= config->warn_unary_ns &&
+        (took_ns <= (uint64_t)config->flags.warn_apply_ns &&
+         took_ns <= (uint64_t)config->flags.warn_unary_ns &&
          log_level() != LOG_DEBUG))
         return;
     r = new_call_report(call, call->response, bytes_of("", 0));

@@ -31,7 +31,7 @@ static struct watch_shard *new_shard(const struct rpc_call *call)
     shard->changes = changes_of(call);
     shard->node = shard->changes->node;
     shard->rpc = shard->changes->rpc;
-    shard->progress_interval_ns = config->watch_progress_ns;
+    shard->progress_interval_ns = (uint64_t)config->flags.watch_progress_ns;
     shard->max_message =
         config->max_request_bytes + service_limits()->fragment_extra_bytes;
     shard->prng.state = random_u64();
