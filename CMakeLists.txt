@@ -198,8 +198,9 @@ chorad_module(server server_tls server_image discovery DIR run)
 chorad_group(cmd)
 # A command's folder has its flags, its help and its code. cli has what all commands use, and
 # dispatch the list of commands.
-chorad_module(cli config client snapshot json managed
-  HEADERS cmd/cli.h cmd/connection.h cmd/member_settings.h)
+chorad_module(cli config server_image client snapshot json managed
+  HEADERS cmd/cli.h cmd/flags.h cmd/common_flags.h cmd/backup_flags.h cmd/connection.h
+    cmd/image.h cmd/member_defaults.h cmd/member_settings.h)
 chorad_module(offline cli config auth mvcc alarm cluster wal continuity import
   HEADERS cmd/offline.h)
 chorad_module(restore_new_member offline DIR restore/new_member HEADERS cmd/restore.h)
@@ -219,8 +220,8 @@ chorad_module(cmd_backup restore_new_member replay
   DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
 chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
 chorad_module(cmd_history cli audit backup DIR history HEADERS cmd/history.h)
-chorad_module(cmd_restore cmd_snapshot cmd_backup managed server_image quota_fit
-  DIR restore HEADERS cmd/replacement.h cmd/restore_commands.h)
+chorad_module(cmd_restore cmd_snapshot cmd_backup managed quota_fit
+  DIR restore HEADERS cmd/replacement.h cmd/restore_commands.h cmd/restore/source_flags.h)
 chorad_module(cmd_chart cli DIR chart HEADERS cmd/chart.h)
 chorad_module(cluster_host cli host next_start curl_client
   DIR cluster/host HEADERS cmd/cluster/host.h cmd/cluster/survey.h)

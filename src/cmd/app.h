@@ -4,11 +4,10 @@
 
 #include "cmd/cli.h"
 
-/* All return an `enum exit_code`. */
-int application_add_run(const struct options *options);
-int application_list_run(const struct options *options);
-int application_renew_run(const struct options *options);
-int application_revoke_run(const struct options *options);
-int application_remove_run(const struct options *options);
+extern const struct command app_add_command;
+extern const struct command app_list_command;
+extern const struct command app_renew_command;
+extern const struct command app_revoke_command;
+extern const struct command app_remove_command;
 
 #endif

@@ -3,6 +3,7 @@
 #define CHORAD_CMD_BACKUP_H
 
 #include "chorad/replay.h"
+#include "cmd/backup_flags.h"
 #include "cmd/offline.h"
 
 #include <json-c/json.h>
@@ -57,7 +58,7 @@ int location_relist(const struct backup_location *location,
                     struct backup_relisting *out, struct errmsg *msg);
 
 /* Reads --to-revision, --to-time and --to-index, of which at most one may be given. */
-int location_read_target(const struct options *options,
+int location_read_target(const struct target_options *options,
                          struct backup_target *target, struct errmsg *msg);
 
 /* For a replay of the chosen history in `dir`, with a progress bar. Call
@@ -89,16 +90,15 @@ void location_note_unread(const struct backup_location *location,
                           struct restore_later *later);
 
 /* Restores the target from the location request->from, which replaces options->url, and
- * prints the restored point. Chooses the new revision unless `options` has --bump-revision.
+ * prints the restored point. Chooses the new revision unless request->is_bump_given.
  * With a hook, a target before the default history is looked up in its parents, and the
  * caller reports the new revision and how to start the member. */
 int backup_restore(const struct restore_request *request,
                    const struct backup_options *options,
                    struct backup_target target, struct errmsg *msg);
 
-/* Each returns an `enum exit_code`. */
-int backup_list_run(const struct options *options);
-int backup_verify_run(const struct options *options);
-int backup_prune_run(const struct options *options);
+extern const struct command backup_list_command;
+extern const struct command backup_verify_command;
+extern const struct command backup_prune_command;
 
 #endif

@@ -21,7 +21,6 @@ struct backup_position {
 int backup_read_position(struct client *client, int64_t timeout_ns,
                          struct backup_position *out, struct errmsg *msg);
 
-/* Returns an `enum exit_code`. */
-int backup_now_run(const struct options *options);
+extern const struct command backup_now_command;
 
 #endif

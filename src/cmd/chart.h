@@ -5,10 +5,9 @@
 
 #include "cmd/cli.h"
 
-int resize_run(const struct options *options);
-int enable_auth_run(const struct options *options);
-int cluster_check_upgrade_run(const struct options *options);
-/* Replaces the process with the server, and returns only after an error. */
-int cluster_start_run(const struct options *options);
+extern const struct command chart_resize_command;
+extern const struct command chart_enable_auth_command;
+extern const struct command chart_check_upgrade_command;
+extern const struct command chart_start_command;
 
 #endif

@@ -33,9 +33,9 @@ struct check {
     uint64_t applied;
 };
 
-/* Runs all checks on the directory that `options` names. An error means that
+/* Runs all checks on a member's directories. An error means that
  * they could not run. Call check_close in any case. */
-int check_directory(struct check *check, const struct options *options,
+int check_directory(struct check *check, const struct data_dirs *dirs,
                     struct errmsg *msg);
 /* Opens the store in place.kv_dir, whose pages are verified, and checks its contents. */
 void check_store(struct check *check);
@@ -53,7 +53,6 @@ void check_buckets(struct check *check);
 /* check/log.c: checks the WAL, and that the store is consistent with it. */
 void check_wal(struct check *check);
 
-/* Returns an `enum exit_code`. */
-int check_run(const struct options *options);
+extern const struct command check_command;
 
 #endif

@@ -4,7 +4,6 @@
 
 #include "cmd/cli.h"
 
-/* Returns an `enum exit_code`. */
-int export_run(const struct options *options);
+extern const struct command export_command;
 
 #endif

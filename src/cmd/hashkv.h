@@ -4,7 +4,6 @@
 
 #include "cmd/cli.h"
 
-/* Returns an `enum exit_code`. */
-int hashkv_run(const struct options *options);
+extern const struct command hashkv_command;
 
 #endif

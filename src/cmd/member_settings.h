@@ -9,13 +9,14 @@
  *      ETCD_NAME and ETCD_DATA_DIR. In the container image, one of those two is enough;
  *   4. /etc/default/chorad, if it is readable and sets any ETCD_* variable.
  *
- * The dispatcher sets `options.member` to the result. It is NULL if there is no such member,
+ * The dispatcher sets `invocation.member` to the result. It is NULL if there is no such member,
  * and always under the name etcdutl. */
 #ifndef CHORAD_CMD_MEMBER_SETTINGS_H
 #define CHORAD_CMD_MEMBER_SETTINGS_H
 
 #include "chorad/base/env_file.h"
 #include "chorad/config.h"
+#include "cmd/backup_flags.h"
 #include "cmd/cli.h"
 
 /* Selects the commands that a hint names for stopping and starting a member. */
@@ -50,17 +51,11 @@ void member_settings_free(struct member_settings *member);
 int member_settings_check(const struct member_settings *member,
                           struct errmsg *msg);
 
-/* Gives the command the directories, backup location, endpoint, TLS files and CA of
- * options->member that its flags leave out, and announces them in one line. The texts belong to
- * the member or to `arena`. It fails only if the command needs a data directory from invalid
- * settings. It leaves out the commands that create a member or set up a host, which take their
- * values themselves. */
-int member_settings_complete(const struct command *command,
-                             struct options *options, struct arena *arena,
-                             struct errmsg *msg);
-
-/* Returns options->member, or NULL if --data-dir or --name names another member. */
-const struct member_settings *member_settings_of(const struct options *options);
+/* Returns `member`, or NULL if the name or the data directory is another member's. Each argument
+ * may be NULL. */
+const struct member_settings *member_settings_of(
+    const struct member_settings *member, const char *name,
+    const char *data_dir);
 
 /* Prints on stderr that the command acts for the member, and what it has taken from the
  * settings, as in "the data directory /etcd-data". */

@@ -19,12 +19,12 @@ struct place {
 
 /* Fills in the paths, and opens nothing. ERR_NOTFOUND if the directory has no chorad
  * member data. Call place_close even after an error. */
-int place_name(struct place *place, const struct options *options,
+int place_name(struct place *place, const struct data_dirs *dirs,
                struct errmsg *msg);
 /* Locks the store against members until *fd is closed. ERR_BUSY if it is in use. */
 int place_lock(const struct place *place, int *fd, struct errmsg *msg);
 /* Calls place_name and opens the store. */
-int place_open(struct place *place, const struct options *options,
+int place_open(struct place *place, const struct data_dirs *dirs,
                struct errmsg *msg);
 void place_close(struct place *place);
 
@@ -42,7 +42,7 @@ int tool_make_temp_dir(const char *purpose, char **dir, struct errmsg *msg);
 /* ---- a member's store and its WAL ---- */
 
 /* As place_open, but ERR_NOTFOUND if the store is lost. It creates no empty one. */
-int place_open_existing(struct place *place, const struct options *options,
+int place_open_existing(struct place *place, const struct data_dirs *dirs,
                         struct errmsg *msg);
 /* Decides whether `log`, from place->wal_dir, continues the store. A store that is not open
  * counts as empty. `revision` is as in struct continuity_store. */

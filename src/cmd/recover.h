@@ -4,9 +4,8 @@
 
 #include "cmd/cli.h"
 
-/* Each returns an `enum exit_code`. */
-int recover_inspect_run(const struct options *options);
-int recover_plan_run(const struct options *options);
-int recover_apply_run(const struct options *options);
+extern const struct command recover_inspect_command;
+extern const struct command recover_plan_command;
+extern const struct command recover_apply_command;
 
 #endif

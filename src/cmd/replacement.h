@@ -14,8 +14,8 @@
 /* ---- the new data ---- */
 
 struct replacement {
-    /* backup.url is the location to which the member backs up, if any. */
-    const struct options *options;
+    /* Its URL is the location to which the member backs up, if any. */
+    const struct backup_options *backup;
     bool replaces_cluster; /* false for `init --from` */
     bool is_bump_given;
     int64_t quota_bytes;   /* as --quota-backend-bytes */

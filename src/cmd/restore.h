@@ -77,14 +77,11 @@ struct restore_request {
     struct json_object *report;
 
     uint64_t bump_revision;
+    bool is_bump_given; /* otherwise a backup's restore chooses the revision */
     bool skip_hash_check;
     bool progress;                   /* as for tool_progress_meter */
     const struct restore_hook *hook; /* may be NULL */
 };
-
-/* Returns the request that the flags of a restore command describe. */
-struct restore_request restore_request_of(const struct options *options,
-                                          const char *from);
 
 struct restore_source {
     /* Checks the source before anything is written. */

@@ -9,22 +9,7 @@
 
 #include "cmd/cli.h"
 
-#define RESTORE_MEMBER_HELP                                                    \
-    "In a member's environment, chorad takes the flags that are left out "     \
-    "from\n"                                                                   \
-    "that member's settings. If those have --auto-rejoin, omit "               \
-    "--initial-cluster:\n"                                                     \
-    "stop all members, restore only one, and start all. Each member moves "    \
-    "its\n"                                                                    \
-    "old data to before-restore-TIME."
-
-/* Returns the member that the restore acts for. It is NULL on a managed host, and if the flags
- * describe another member or a complete one. */
-const struct member_settings *restore_find_member(
-    const struct options *options);
-
-/* Each returns an `enum exit_code`. */
-int snapshot_restore_run(const struct options *options);
-int backup_restore_run(const struct options *options);
+extern const struct command snapshot_restore_command;
+extern const struct command backup_restore_command;
 
 #endif

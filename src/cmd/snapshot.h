@@ -10,7 +10,6 @@ struct restore_request;
  * reports the new revision and how to start the member. */
 int snapshot_restore(const struct restore_request *request, struct errmsg *msg);
 
-/* Returns an `enum exit_code`. */
-int status_run(const struct options *options);
+extern const struct command snapshot_status_command;
 
 #endif

@@ -4,9 +4,8 @@
 
 #include "cmd/cli.h"
 
-/* Both return an `enum exit_code`. */
-int space_usage_run(const struct options *options);
-int space_limit_run(const struct options *options);
+extern const struct command space_usage_command;
+extern const struct command space_limit_command;
 
 struct admin;
 /* Asks for the live and history bytes under a prefix. ERR_UNSUPPORTED: no endpoint reports them. */

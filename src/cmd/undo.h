@@ -4,7 +4,6 @@
 
 #include "cmd/cli.h"
 
-/* Returns an `enum exit_code`. */
-int undo_command_run(const struct options *options);
+extern const struct command undo_command;
 
 #endif

@@ -80,9 +80,9 @@ static int refuse_links(struct app_session *s, const struct app_folder *folder)
     return err;
 }
 
-int app_folder_read(struct app_session *s, struct app_folder *folder)
+int app_folder_read(struct app_session *s, const char *out,
+                    struct app_folder *folder)
 {
-    const char *out = s->options->folder;
     const char *user = NULL;
     int err;
 

@@ -108,7 +108,7 @@ const char *app_host_relative_path(struct app_session *s,
 
 const char *app_host_endpoints(const struct app_session *s)
 {
-    return tool_is_from_flag(s->options->endpoints, "ETCDCTL_ENDPOINTS")
+    return flag_is_given(s->connection_options->endpoints)
                ? NULL
                : nonempty_variable("CHORAD_APP_ENDPOINTS");
 }

@@ -12,7 +12,8 @@
 
 /* One run of a command. The cluster's state is as of its start. */
 struct app_session {
-    const struct options *options;
+    const void *options; /* the command's own struct */
+    const struct connection_options *connection_options;
     struct tool_connection connection;
     struct admin *admin;
     struct arena arena;
@@ -31,7 +32,8 @@ struct app_session {
 };
 
 /* Connects, reads that state, calls `run`, and returns an `enum exit_code`. */
-int app_session_run(const struct options *options,
+int app_session_run(const struct invocation *call,
+                    const struct connection_options *connection,
                     int (*run)(struct app_session *s));
 
 /* Prints "Warning: ", the text and a line break. The command then exits with EXIT_DAMAGED. */
@@ -51,8 +53,10 @@ struct app_folder {
     const char *container_endpoints;
 };
 
-/* Reads the folder of --out, which must be missing, empty or this application's. */
-int app_folder_read(struct app_session *s, struct app_folder *folder);
+/* Reads the folder `out`, or the default one if that is NULL. It must be missing, empty or
+ * this application's. */
+int app_folder_read(struct app_session *s, const char *out,
+                    struct app_folder *folder);
 /* Creates the folder, and writes its user. */
 int app_folder_create(struct app_session *s, const struct app_folder *folder);
 /* Writes the password, or removes the file if it is NULL. */

@@ -5,10 +5,16 @@
 #include "chorad/base/json_writer.h"
 #include "chorad/base/quote.h"
 #include "chorad/base/size.h"
+#include "chorad/codec.h"
 #include "cmd/space.h"
 
 #include <string.h>
 #include <sys/param.h>
+
+struct app_list_options {
+    const char *write_out;
+    struct connection_options connection;
+};
 
 /* One permission of an application. */
 struct listed_range {
@@ -54,11 +60,10 @@ static int read_listed_range(struct listing *listing,
     struct app_session *s = listing->s;
     int err = 0;
 
-    *range = (struct listed_range){
-        .key = bytes_of(permission->key.data, permission->key.len),
-        .end = bytes_of(permission->range_end.data, permission->range_end.len),
-        .is_prefix = admin_is_prefix(permission),
-        .access = access_name(permission->permtype)};
+    *range = (struct listed_range){.key = codec_bytes(permission->key),
+                                   .end = codec_bytes(permission->range_end),
+                                   .is_prefix = admin_is_prefix(permission),
+                                   .access = access_name(permission->permtype)};
     if (!range->is_prefix)
         return 0;
     range->has_limit =
@@ -82,7 +87,7 @@ static const char *certificate_state(
         return "none";
     if (certificate_may_be_replaced(record, credentials->revocation, trust))
         return "unknown";
-    if (record->number < credentials->revocation)
+    if (certificate_is_revoked(record, credentials->revocation))
         return "revoked";
     if ((int64_t)record->until_s < clock_wall_s())
         return "expired";
@@ -263,6 +268,7 @@ static void explain_unknown(const struct listing *listing)
 
 static int list_applications(struct app_session *s)
 {
+    const struct app_list_options *options = s->options;
     struct listing listing = {.s = s};
     struct admin_names users = {0};
     int err = admin_list_users(s->admin, &users, &s->msg);
@@ -275,7 +281,7 @@ static int list_applications(struct app_session *s)
         err = read_listed_user(&listing, users.items[i]);
     if (err < 0)
         return err_wrap(&s->msg, err, "cannot list the applications");
-    if (strcmp(s->options->write_out, "json") == 0)
+    if (strcmp(options->write_out, "json") == 0)
         print_application_json(&listing);
     else if (listing.count > 0)
         print_application_table(&listing);
@@ -292,10 +298,33 @@ static int list_applications(struct app_session *s)
     return 0;
 }
 
-int application_list_run(const struct options *options)
+static int application_list_run(const struct invocation *call)
 {
+    const struct app_list_options *options = call->options;
+
     if (strcmp(options->write_out, "table") != 0 &&
         !print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    return app_session_run(options, list_applications);
+    return app_session_run(call, &options->connection, list_applications);
 }
+
+static const struct flag app_list_flags[] = {
+    REPORT_FORMAT_FLAG(app_list_options, write_out),
+    OWN_MEMBER_FLAG(app_list_options, connection),
+    CONNECTION_FLAGS(app_list_options, connection),
+    FLAGS_END,
+};
+
+static const char app_list_help[] =
+    "An application is any user that does not have the root role.";
+
+const struct command app_list_command = {
+    .name = "app list",
+    .args = "",
+    .brief =
+        "list the applications with their prefixes, space and certificates",
+    .help = app_list_help,
+    .flags = app_list_flags,
+    .options_size = sizeof(struct app_list_options),
+    .run = application_list_run,
+};

@@ -94,17 +94,18 @@ static int read_session_state(struct app_session *s)
                    : 0;
 }
 
-int app_session_run(const struct options *options,
+int app_session_run(const struct invocation *call,
+                    const struct connection_options *connection,
                     int (*run)(struct app_session *s))
 {
-    struct app_session s = {.options = options,
-                            .name =
-                                options->n_args > 0 ? options->args[0] : NULL};
+    struct app_session s = {.options = call->options,
+                            .connection_options = connection,
+                            .name = call->n_args > 0 ? call->args[0] : NULL};
     int code;
 
     if (s.name != NULL && check_application_name(s.name, &s.msg) < 0)
         return tool_misuse(s.msg.text);
-    code = tool_connection_find(&s.connection, options);
+    code = tool_connection_find(&s.connection, connection);
     if (code == EXIT_OK) {
         s.admin = tool_connection_admin(&s.connection);
         if (read_session_state(&s) < 0) {

@@ -8,6 +8,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+struct backup_list_options {
+    struct backup_options backup;
+    const char *write_out;
+};
+
 static const char *const gap_causes[] = {
     [BACKUP_GAP_RECORDED] = "recorded",
     [BACKUP_GAP_EXPIRED] = "expired",
@@ -169,18 +174,39 @@ static void print_catalog(const struct backup_catalog *catalog, bool as_json)
     backup_json_print(out);
 }
 
-int backup_list_run(const struct options *options)
+static int backup_list_run(const struct invocation *call)
 {
+    const struct backup_list_options *options = call->options;
     struct backup_location location;
     struct errmsg msg = {""};
     int err;
 
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    err = location_open(&location, &options->backup, options->progress, &msg);
+    err = location_open(&location, &options->backup, false, &msg);
     if (err == 0)
         print_catalog(&location.catalog,
                       strcmp(options->write_out, "json") == 0);
     location_close(&location);
     return err == 0 ? EXIT_OK : tool_fail(&msg);
 }
+
+static const struct flag backup_list_flags[] = {
+    BACKUP_LOCATION_FLAGS(backup_list_options, backup),
+    REPORT_FORMAT_FLAG(backup_list_options, write_out),
+    FLAGS_END,
+};
+
+static const char backup_list_help[] =
+    "Reads only the names of the objects, and needs no private key.";
+
+const struct command backup_list_command = {
+    .name = "backup list",
+    .args = "",
+    .brief =
+        "show the times and revisions that a continuous backup can restore",
+    .help = backup_list_help,
+    .flags = backup_list_flags,
+    .options_size = sizeof(struct backup_list_options),
+    .run = backup_list_run,
+};

@@ -161,15 +161,15 @@ int location_choose_history(struct backup_location *location,
     return 0;
 }
 
-int location_read_target(const struct options *options,
+int location_read_target(const struct target_options *options,
                          struct backup_target *target, struct errmsg *msg)
 {
-    uint64_t index = options->backup.to_index;
-    uint64_t revision = options->to_revision;
+    uint64_t index = options->index;
+    uint64_t revision = options->revision;
     int err;
 
     *target = (struct backup_target){BACKUP_TO_LATEST};
-    if ((revision > 0) + (options->to_time != NULL) + (index > 0) > 1)
+    if ((revision > 0) + (options->time != NULL) + (index > 0) > 1)
         return err_set(
             msg, ERR_INVALID,
             "use only one of --to-revision, --to-time and --to-index");
@@ -177,10 +177,10 @@ int location_read_target(const struct options *options,
         *target = (struct backup_target){BACKUP_TO_REVISION, revision};
     if (index > 0)
         *target = (struct backup_target){BACKUP_TO_INDEX, index};
-    if (options->to_time == NULL)
+    if (options->time == NULL)
         return 0;
     target->kind = BACKUP_TO_TIME;
-    err = backup_time_parse(options->to_time, clock_wall_ns() / NS_PER_MS,
+    err = backup_time_parse(options->time, clock_wall_ns() / NS_PER_MS,
                             &target->value, msg);
     if (err == 0)
         (void)fprintf(stderr, "--to-time is %s, or %s.\n",

@@ -16,6 +16,12 @@
 #define POLL_PAUSE_MIN_NS (50 * NS_PER_MS)
 #define POLL_PAUSE_MAX_NS (800 * NS_PER_MS)
 
+struct backup_now_options {
+    const char *timeout;
+    const char *write_out;
+    struct connection_options connection;
+};
+
 struct base_wait {
     struct client *client;
     int64_t request_timeout_ns;
@@ -203,8 +209,9 @@ static int back_up_now(const struct tool_connection *connection,
     return err < 0 ? err_wrap(msg, err, "cannot back up the cluster") : 0;
 }
 
-int backup_now_run(const struct options *options)
+static int backup_now_run(const struct invocation *call)
 {
+    const struct backup_now_options *options = call->options;
     bool json = strcmp(options->write_out, "json") == 0;
     struct tool_connection connection;
     struct errmsg msg = {""};
@@ -216,10 +223,34 @@ int backup_now_run(const struct options *options)
         return tool_misuse(msg.text);
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    code = tool_connection_find(&connection, options);
+    code = tool_connection_find(&connection, &options->connection);
     if (code == EXIT_OK && back_up_now(&connection, timeout_ns, json, &msg) < 0)
         code = tool_fail(&msg);
     tool_connection_advise(&connection, code);
     tool_connection_close(&connection);
     return code;
 }
+
+static const struct flag backup_now_flags[] = {
+    RESULT_TIMEOUT_FLAG(backup_now_options, timeout),
+    REPORT_FORMAT_FLAG(backup_now_options, write_out),
+    OWN_MEMBER_FLAG(backup_now_options, connection),
+    CONNECTION_FLAGS(backup_now_options, connection),
+    FLAGS_END,
+};
+
+static const char backup_now_help[] =
+    "The leader uploads a base with every write up to the current revision to\n"
+    "its --backup-url, and checks that the location holds it. With\n"
+    "authentication, the user needs the root role. Exit status: 0 the backup\n"
+    "is stored, 1 it could not be confirmed.";
+
+const struct command backup_now_command = {
+    .name = "backup now",
+    .args = "",
+    .brief = "take a base of a running cluster and wait until it is stored",
+    .help = backup_now_help,
+    .flags = backup_now_flags,
+    .options_size = sizeof(struct backup_now_options),
+    .run = backup_now_run,
+};

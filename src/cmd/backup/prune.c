@@ -6,12 +6,20 @@
 #include "chorad/base/defaults.h"
 #include "chorad/base/size.h"
 #include "chorad/base/units.h"
-#include "cmd/member_settings.h"
+#include "cmd/member_defaults.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
 #define NOT_GIVEN UINT64_MAX
+
+struct prune_options {
+    bool progress;
+    struct backup_options backup;
+    const char *retention;
+    bool dry_run;
+    const char *write_out;
+};
 /* An unfinished upload is aborted only after this long, because a younger one
  * may belong to a running leader. */
 #define ABANDONED_UPLOAD_S (24 * 3600)
@@ -28,24 +36,24 @@ static int parse_retention(const char *text, uint64_t *retention_ms,
 }
 
 /* The member's setting can be newer than the retention that its latest base records. */
-static uint64_t member_retention_ms(const struct options *options)
+static uint64_t member_retention_ms(const struct member_settings *member,
+                                    const struct prune_options *options)
 {
-    const struct member_settings *member = options->member;
-
     if (member == NULL || options->backup.url != member->config.backup.url ||
         !config_is_set(&member->config, "backup-retention"))
         return NOT_GIVEN;
     return backup_retention_ms((uint64_t)member->config.backup.retention_ns);
 }
 
-static int read_retention(const struct options *options, uint64_t *retention_ms,
-                          struct errmsg *msg)
+static int read_retention(const struct member_settings *member,
+                          const struct prune_options *options,
+                          uint64_t *retention_ms, struct errmsg *msg)
 {
-    const char *text = options->backup.retention != NULL
-                           ? options->backup.retention
+    const char *text = options->retention != NULL
+                           ? options->retention
                            : getenv("ETCD_BACKUP_RETENTION");
 
-    *retention_ms = member_retention_ms(options);
+    *retention_ms = member_retention_ms(member, options);
     return text == NULL || text[0] == '\0'
                ? 0
                : parse_retention(text, retention_ms, msg);
@@ -133,9 +141,10 @@ static void print_pruning(uint64_t history, const struct backup_pruning *p,
     backup_json_print(out);
 }
 
-int backup_prune_run(const struct options *options)
+static int backup_prune_run(const struct invocation *call)
 {
-    struct backup_pruning pruning = {.dry_run = options->backup.dry_run};
+    const struct prune_options *options = call->options;
+    struct backup_pruning pruning = {.dry_run = options->dry_run};
     struct backup_location location;
     struct errmsg msg = {""};
     uint64_t retention_ms;
@@ -143,7 +152,7 @@ int backup_prune_run(const struct options *options)
 
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    if (read_retention(options, &retention_ms, &msg) < 0)
+    if (read_retention(call->member, options, &retention_ms, &msg) < 0)
         return tool_misuse(msg.text);
     err = location_open(&location, &options->backup, options->progress, &msg);
     if (err == 0)
@@ -160,3 +169,42 @@ int backup_prune_run(const struct options *options)
     location_close(&location);
     return err == 0 ? EXIT_OK : tool_fail(&msg);
 }
+
+/* The command deletes, so it takes no location that may be another member's. */
+static void take_prune_defaults(struct member_defaults *defaults, void *arg)
+{
+    struct prune_options *options = arg;
+
+    member_defaults_take_backup(defaults, &options->backup);
+}
+
+static const struct flag backup_prune_flags[] = {
+    PROGRESS_FLAG(prune_options, progress),
+    BACKUP_LOCATION_FLAGS(prune_options, backup),
+    BACKUP_HISTORY_FLAG(prune_options, backup),
+    {"backup-retention", FLAG_IN(prune_options, retention), "DURATION", NULL,
+     "How far back a restore stays possible; 0 keeps everything. The default\n"
+     "is ETCD_BACKUP_RETENTION or the member's setting, or else the retention\n"
+     "that the members recorded, or else 7d."},
+    {"dry-run", FLAG_IN(prune_options, dry_run), NULL, NULL,
+     "Change nothing in the backup location."},
+    REPORT_FORMAT_FLAG(prune_options, write_out),
+    FLAGS_END,
+};
+
+static const char backup_prune_help[] =
+    "The leader does this for its own timeline. The newest base always\n"
+    "stays with the log after it, and the newest verified base with the\n"
+    "verified part of its log.";
+
+const struct command backup_prune_command = {
+    .name = "backup prune",
+    .args = "",
+    .brief =
+        "remove the expired objects of one timeline from a continuous backup",
+    .help = backup_prune_help,
+    .flags = backup_prune_flags,
+    .options_size = sizeof(struct prune_options),
+    .take_defaults = take_prune_defaults,
+    .run = backup_prune_run,
+};

@@ -127,7 +127,7 @@ static int choose_edits(struct backup_restore *r, struct restore_edits *edits,
     uint64_t revision = r->status.at.revision;
 
     r->bump = r->request->bump_revision;
-    if (r->options.bump_revision == NULL)
+    if (!r->request->is_bump_given)
         r->bump = backup_raised_revision(&r->location.catalog) - revision;
     if (r->bump > INT64_MAX - revision)
         return err_set(msg, ERR_INVALID,

@@ -20,7 +20,16 @@
 
 #define ATTEMPTS_MAX 3
 
+struct verify_options {
+    bool progress;
+    struct backup_options backup;
+    bool newest;
+    bool dry_run;
+    const char *write_out;
+};
+
 struct verification {
+    const struct verify_options *options;
     struct backup_location location;
     struct verify_report report;
     bool must_restart; /* `location` has a new listing to verify */
@@ -149,7 +158,7 @@ static void ask_for_base(const struct verification *v,
 {
     struct errmsg msg;
 
-    if (!v->location.options->dry_run &&
+    if (!v->options->dry_run &&
         backup_mark_needs_base(v->location.store, &chain->base,
                                chain->end.index, true, &msg) < 0)
         (void)fprintf(stderr,
@@ -234,7 +243,7 @@ static void find_lost_bases(struct verification *v)
     for (size_t i = h->object_count; i-- > 0;) {
         char *text;
 
-        if (backup_has_base(h, i) && v->location.options->newest)
+        if (backup_has_base(h, i) && v->options->newest)
             return;
         if (h->objects[i].kind != BACKUP_MANIFEST || backup_has_base(h, i) ||
             is_pruned(v, &h->objects[i]))
@@ -254,7 +263,7 @@ static int verify_listed(struct verification *v, struct errmsg *msg)
     if (err < 0)
         return err;
     find_lost_bases(v);
-    for (size_t i = v->location.options->newest ? h->chain_count - 1 : 0;
+    for (size_t i = v->options->newest ? h->chain_count - 1 : 0;
          err == 0 && !v->must_restart && i < h->chain_count; i++)
         err = verify_chain(v, &h->chains[i], msg);
     return err;
@@ -282,14 +291,16 @@ static int verify_history(struct verification *v, struct errmsg *msg)
         err = verify_listed(v, msg);
     }
     if (err < 0 || json_object_array_length(v->report.problems) > 0 ||
-        v->location.options->dry_run)
+        v->options->dry_run)
         return err;
     return record_verification(v, msg);
 }
 
-int backup_verify_run(const struct options *options)
+static int backup_verify_run(const struct invocation *call)
 {
-    struct verification v = {.report.as_json =
+    const struct verify_options *options = call->options;
+    struct verification v = {.options = options,
+                             .report.as_json =
                                  strcmp(options->write_out, "json") == 0};
     struct errmsg msg = {""};
     int status;
@@ -310,3 +321,32 @@ int backup_verify_run(const struct options *options)
     location_close(&v.location);
     return status;
 }
+
+static const struct flag backup_verify_flags[] = {
+    PROGRESS_FLAG(verify_options, progress),
+    BACKUP_LOCATION_FLAGS(verify_options, backup),
+    BACKUP_IDENTITY_FLAG(verify_options, backup),
+    BACKUP_HISTORY_FLAG(verify_options, backup),
+    {"newest", FLAG_IN(verify_options, newest), NULL, NULL,
+     "Verify only the newest base and the log after it."},
+    {"dry-run", FLAG_IN(verify_options, dry_run), NULL, NULL,
+     "Change nothing in the backup location."},
+    REPORT_FORMAT_FLAG(verify_options, write_out),
+    FLAGS_END,
+};
+
+static const char backup_verify_help[] =
+    "Restores each base in $TMPDIR, which needs twice the database's size,\n"
+    "replays the log after it and records the success in the location. Exit\n"
+    "status: 0 no problems, 1 the check could not run, 3 problems found.";
+
+const struct command backup_verify_command = {
+    .name = "backup verify",
+    .args = "",
+    .brief =
+        "replay a continuous backup and compare it with the cluster's hashes",
+    .help = backup_verify_help,
+    .flags = backup_verify_flags,
+    .options_size = sizeof(struct verify_options),
+    .run = backup_verify_run,
+};

@@ -17,9 +17,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DAY_S ((int64_t)24 * 3600)
-#define DAYS_MAX 36500
 #define HOSTS_MAX 64
+
+struct certs_options {
+    const char *out;
+    const char *members;
+    const char *host;
+    uint64_t days;
+};
 
 struct certs {
     const char *out;
@@ -55,59 +60,6 @@ static int split_names(char *text, const char *flag, struct tls_list *out,
 }
 
 /* ---- certificates -------------------------------------------------------- */
-
-int certs_lifetime(const struct options *options, int64_t *lifetime_s,
-                   struct errmsg *msg)
-{
-    if (options->days == 0 || options->days > DAYS_MAX)
-        return err_set(msg, ERR_INVALID, "--days must be from 1 to %d",
-                       DAYS_MAX);
-    *lifetime_s = (int64_t)options->days * DAY_S;
-    return 0;
-}
-
-bool certs_has_file(const char *dir, const char *name, const char *extension)
-{
-    char *path = mem_printf("%s/%s.%s", dir, name, extension);
-    bool exists = file_exists(path);
-
-    free(path);
-    return exists;
-}
-
-const char *certs_ca_dir(const struct options *options)
-{
-    if (options->ca_dir != NULL)
-        return options->ca_dir;
-    return certs_has_file(options->out, "ca", "key") ? options->out
-                                                     : MANAGED_DEFAULT_DIR;
-}
-
-int certs_read_client_ca(const char *dir, struct tls_pair *ca,
-                         struct errmsg *msg)
-{
-    bool is_early;
-    int err = pki_read_client_ca(dir, ca, &is_early, msg);
-
-    if (is_early)
-        (void)fputs("The CAs are being replaced, so the new CA signs. Its "
-                    "certificates work on the hosts that have it; see \"chorad "
-                    "cluster rotate-ca\".\n",
-                    stderr);
-    return err;
-}
-
-int certs_read_ca(const struct options *options, struct tls_pair *ca,
-                  struct errmsg *msg)
-{
-    int err = certs_read_client_ca(certs_ca_dir(options), ca, msg);
-
-    if (err < 0)
-        return err_wrap(msg, err,
-                        "cannot read the CA; run this as root on a member, or "
-                        "pass the directory of ca.key as --ca-dir");
-    return 0;
-}
 
 static int find_ca(struct certs *certs)
 {
@@ -249,8 +201,9 @@ static void print_use(const struct certs *certs)
     free(out);
 }
 
-int certs_run(const struct options *options)
+static int certs_run(const struct invocation *call)
 {
+    const struct certs_options *options = call->options;
     struct errmsg msg = {""};
     char *members[HOSTS_MAX];
     char *hosts[HOSTS_MAX];
@@ -267,7 +220,7 @@ int certs_run(const struct options *options)
     if (err == 0)
         err = split_names(host_text, "host", &certs.hosts, &msg);
     if (err == 0)
-        err = certs_lifetime(options, &certs.lifetime_s, &msg);
+        err = certs_lifetime(options->days, &certs.lifetime_s, &msg);
     if (err == 0)
         err = issue_all(&certs);
     if (err == 0)
@@ -277,3 +230,31 @@ int certs_run(const struct options *options)
     free(host_text);
     return err == 0 ? EXIT_OK : tool_fail(&msg);
 }
+
+static const struct flag certs_flags[] = {
+    CERTS_OUT_FLAG(certs_options, out),
+    {"members", FLAG_IN(certs_options, members), "NAME,...", "default",
+     "Host names at which the members reach each other."},
+    {"host", FLAG_IN(certs_options, host), "HOST,...", "localhost",
+     "Additional host names and addresses at which clients reach the\n"
+     "members."},
+    CERTS_DAYS_FLAG(certs_options, days),
+    FLAGS_END,
+};
+
+static const char certs_help[] =
+    "Generates a CA, a server and a peer certificate for each member, and\n"
+    "one client certificate, then prints the settings that use them.\n"
+    "Existing files are kept: run it again with new member names to add\n"
+    "certificates signed by the same CA. Keep ca.key secret, because it\n"
+    "can sign new member and client certificates.";
+
+const struct command certs_command = {
+    .name = "certs",
+    .args = "",
+    .brief = "generate TLS certificates for a cluster",
+    .help = certs_help,
+    .flags = certs_flags,
+    .options_size = sizeof(struct certs_options),
+    .run = certs_run,
+};

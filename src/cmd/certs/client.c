@@ -10,6 +10,12 @@
 #include <string.h>
 #include <sys/param.h>
 
+struct certs_client_options {
+    struct signing_options signing;
+    bool gateway;
+    uint64_t revocation;
+};
+
 static int check_user(const char *dir, const char *user, struct errmsg *msg)
 {
     if (user[0] == '\0' || user[0] == '.' || strchr(user, '/') != NULL ||
@@ -82,17 +88,17 @@ static void warn_of_administrator(struct certs_cluster *cluster,
                       ca_dir);
 }
 
-static int issue_for_user(const struct options *options,
+static int issue_for_user(const char *user,
+                          const struct certs_client_options *options,
                           const struct tls_pair *ca, int64_t lifetime_s,
                           struct errmsg *msg)
 {
-    const char *user = options->args[0];
     struct certificate_record record = {.user = bytes_of_string(user),
                                         .is_gateway = options->gateway};
     struct certs_cluster cluster;
     int err;
 
-    certs_cluster_open(&cluster, options, ca);
+    certs_cluster_open(&cluster, &options->signing, ca);
     if (cluster.is_known && !admin_names_have(&cluster.users, user))
         (void)fprintf(
             stderr,
@@ -101,25 +107,27 @@ static int issue_for_user(const struct options *options,
             "user together with its certificate: \"chorad app add\".\n",
             user);
     if (!options->gateway)
-        warn_of_administrator(&cluster, certs_ca_dir(options), user);
+        warn_of_administrator(&cluster, certs_ca_dir(&options->signing), user);
     record.number =
         admin_find_credentials(&cluster.roles, record.user).revocation;
     record.number = MAX(record.number, options->revocation);
-    err = pki_issue_client(options->out, user, &record, lifetime_s, ca, msg);
+    err = pki_issue_client(options->signing.out, user, &record, lifetime_s, ca,
+                           msg);
     if (err == 0)
         certs_cluster_record(&cluster, &record);
     certs_cluster_close(&cluster);
     return err;
 }
 
-int certs_client_run(const struct options *options)
+static int certs_client_run(const struct invocation *call)
 {
-    const char *user = options->args[0];
-    const char *dir = options->out;
+    const struct certs_client_options *options = call->options;
+    const char *user = call->args[0];
+    const char *dir = options->signing.out;
     struct errmsg msg = {""};
     struct tls_pair ca = {0};
     int64_t lifetime_s = 0;
-    int err = certs_lifetime(options, &lifetime_s, &msg);
+    int err = certs_lifetime(options->signing.days, &lifetime_s, &msg);
 
     /* Revocations are numbered by the clock, so none could reach a much higher number. */
     if (err == 0 && options->revocation > ((uint64_t)clock_wall_s() + 2) * 1000)
@@ -131,13 +139,13 @@ int certs_client_run(const struct options *options)
     if (err == 0)
         err = check_user(dir, user, &msg);
     if (err == 0)
-        err = certs_read_ca(options, &ca, &msg);
+        err = certs_read_ca(&options->signing, &ca, &msg);
     if (err == 0)
         err = file_make_dirs(dir, &msg);
     if (err == 0)
         err = certs_copy_ca(dir, &ca, &msg);
     if (err == 0)
-        err = issue_for_user(options, &ca, lifetime_s, &msg);
+        err = issue_for_user(user, options, &ca, lifetime_s, &msg);
     tls_pair_close(&ca);
     if (err < 0)
         return tool_fail(&msg);
@@ -150,3 +158,40 @@ int certs_client_run(const struct options *options)
         user);
     return EXIT_OK;
 }
+
+static void take_client_defaults(struct member_defaults *defaults, void *arg)
+{
+    struct certs_client_options *options = arg;
+
+    certs_take_defaults(defaults, &options->signing);
+}
+
+static const struct flag certs_client_flags[] = {
+    CERTS_OUT_FLAG(certs_client_options, signing.out),
+    CERTS_DAYS_FLAG(certs_client_options, signing.days),
+    CERTS_GATEWAY_FLAG(certs_client_options, gateway),
+    {"revocation", FLAG_IN(certs_client_options, revocation), "MS", NULL,
+     "Issue a certificate that the user's revocations up to this Unix time,\n"
+     "in milliseconds, do not cover. Use it if the cluster cannot be asked."},
+    SIGNING_FLAGS(certs_client_options, signing),
+    FLAGS_END,
+};
+
+static const char certs_client_help[] =
+    "Writes USER.pem and USER.key, and a copy of ca.pem, to --out. On a\n"
+    "managed host, or with --endpoints, it warns if the user is missing or an\n"
+    "administrator, and records the expiry. After \"chorad app revoke\", the\n"
+    "command needs the cluster or --revocation to issue a valid certificate.";
+
+const struct command certs_client_command = {
+    .name = "certs client",
+    .args = "<user>",
+    .min_args = 1,
+    .max_args = 1,
+    .brief = "issue a client certificate that identifies a user",
+    .help = certs_client_help,
+    .flags = certs_client_flags,
+    .options_size = sizeof(struct certs_client_options),
+    .take_defaults = take_client_defaults,
+    .run = certs_client_run,
+};

@@ -28,23 +28,25 @@ static int open_own_member(struct certs_cluster *cluster, const char *dir,
 }
 
 /* The shell's variables may be set for another cluster, which then has another CA. */
-static bool names_cluster_of(const struct options *options,
+static bool names_cluster_of(const struct connection_options *options,
                              const struct tls_pair *ca)
 {
     struct buf trusted = {0};
     bool is_same =
-        options->endpoints != tool_default_endpoints &&
-        options->cacert != NULL &&
-        file_read(options->cacert, PKI_FILE_MAX_BYTES, &trusted, NULL) == 0 &&
+        options->endpoints.origin != FLAG_FROM_DEFAULT &&
+        options->cacert.text != NULL &&
+        file_read(options->cacert.text, PKI_FILE_MAX_BYTES, &trusted, NULL) ==
+            0 &&
         tls_extend_bundle(&trusted, bytes_of(ca->cert.data, ca->cert.len));
 
     buf_close(&trusted);
     return is_same || options->member_access.endpoint != NULL ||
-           tool_is_from_flag(options->endpoints, "ETCDCTL_ENDPOINTS");
+           flag_is_given(options->endpoints);
 }
 
 static int open_endpoints(struct certs_cluster *cluster,
-                          const struct options *options, struct errmsg *msg)
+                          const struct connection_options *options,
+                          struct errmsg *msg)
 {
     int err = tool_connection_init(&cluster->connection, options, msg);
 
@@ -55,7 +57,7 @@ static int open_endpoints(struct certs_cluster *cluster,
 }
 
 void certs_cluster_open(struct certs_cluster *cluster,
-                        const struct options *options,
+                        const struct signing_options *options,
                         const struct tls_pair *ca)
 {
     const char *dir = certs_ca_dir(options);
@@ -65,8 +67,8 @@ void certs_cluster_open(struct certs_cluster *cluster,
     *cluster = (struct certs_cluster){0};
     if (managed_file_exists(dir, MANAGED_HOST))
         err = open_own_member(cluster, dir, &msg);
-    else if (names_cluster_of(options, ca))
-        err = open_endpoints(cluster, options, &msg);
+    else if (names_cluster_of(&options->connection, ca))
+        err = open_endpoints(cluster, &options->connection, &msg);
     else
         return;
     if (err == 0)

@@ -6,10 +6,35 @@
 #include "cmd/certs.h"
 #include "cmd/connection.h"
 
+/* ---- signing.c ---- */
+
+extern const struct flag certs_out_flag[];
+#define CERTS_OUT_FLAG(options, field)                                         \
+    FLAGS_SHARED(certs_out_flag, const char *, options, field)
+extern const struct flag certs_days_flag[];
+#define CERTS_DAYS_FLAG(options, field)                                        \
+    FLAGS_SHARED(certs_days_flag, uint64_t, options, field)
+
+/* The options of the commands that sign with an existing CA. */
+struct signing_options {
+    const char *out;
+    uint64_t days;
+    const char *ca_dir;
+    struct connection_options connection;
+};
+
+/* --ca-dir and the connection flags. */
+extern const struct flag signing_flags[];
+#define SIGNING_FLAGS(options, field)                                          \
+    FLAGS_SHARED(signing_flags, struct signing_options, options, field)
+
+void certs_take_defaults(struct member_defaults *defaults,
+                         struct signing_options *options);
+
 /* Returns the directory of the CA: --ca-dir, --out, or that of this host's member. */
-const char *certs_ca_dir(const struct options *options);
+const char *certs_ca_dir(const struct signing_options *options);
 /* Close `ca` even after an error. */
-int certs_read_ca(const struct options *options, struct tls_pair *ca,
+int certs_read_ca(const struct signing_options *options, struct tls_pair *ca,
                   struct errmsg *msg);
 
 /* Writes DIR/ca.pem, with which an application verifies the members. While the CA is being
@@ -36,7 +61,7 @@ struct certs_cluster {
 /* Asks the managed member that has the CA, or else the given endpoints, if any. Certificates
  * can be issued without a cluster, so these functions only warn of a failure. */
 void certs_cluster_open(struct certs_cluster *cluster,
-                        const struct options *options,
+                        const struct signing_options *options,
                         const struct tls_pair *ca);
 void certs_cluster_record(struct certs_cluster *cluster,
                           const struct certificate_record *record);

@@ -9,6 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+struct certs_renew_options {
+    struct signing_options signing;
+};
+
 struct renewal {
     struct tls_pair ca;
     struct certs_cluster cluster;
@@ -23,9 +27,10 @@ static bool is_revoked_file(struct renewal *renewal, const char *path)
     struct certificate_record record;
 
     return pki_read_client(path, &renewal->arena, &record) &&
-           record.number <
+           certificate_is_revoked(
+               &record,
                admin_find_credentials(&renewal->cluster.roles, record.user)
-                   .revocation;
+                   .revocation);
 }
 
 static int renew_file(struct renewal *renewal, const char *path,
@@ -105,11 +110,13 @@ static int check_ca_lasts(const struct renewal *renewal, struct errmsg *msg)
     return err;
 }
 
-int certs_renew_run(const struct options *options)
+static int certs_renew_run(const struct invocation *call)
 {
+    const struct certs_renew_options *given = call->options;
+    const struct signing_options *options = &given->signing;
     struct errmsg msg = {""};
     struct renewal renewal = {0};
-    int err = certs_lifetime(options, &renewal.lifetime_s, &msg);
+    int err = certs_lifetime(options->days, &renewal.lifetime_s, &msg);
 
     if (err == 0)
         err = certs_read_ca(options, &renewal.ca, &msg);
@@ -135,3 +142,35 @@ int certs_renew_run(const struct options *options)
     (void)puts("The keys are unchanged. Copy each certificate to its host.");
     return renewal.skipped > 0 ? EXIT_DAMAGED : EXIT_OK;
 }
+
+static void take_renewal_defaults(struct member_defaults *defaults, void *arg)
+{
+    struct certs_renew_options *options = arg;
+
+    certs_take_defaults(defaults, &options->signing);
+}
+
+static const struct flag certs_renew_flags[] = {
+    CERTS_OUT_FLAG(certs_renew_options, signing.out),
+    CERTS_DAYS_FLAG(certs_renew_options, signing.days),
+    SIGNING_FLAGS(certs_renew_options, signing),
+    FLAGS_END,
+};
+
+static const char certs_renew_help[] =
+    "Each certificate keeps its key and all its names. One that \"chorad app\n"
+    "revoke\" has invalidated stays invalid. One on a revocation list (CRL)\n"
+    "would become valid again, so delete its file first. The command uses\n"
+    "the cluster as \"chorad certs client\" does. Exit status:\n"
+    "0 success, 1 failure, 3 some files were skipped.";
+
+const struct command certs_renew_command = {
+    .name = "certs renew",
+    .args = "",
+    .brief = "renew all certificates in a directory that the CA has signed",
+    .help = certs_renew_help,
+    .flags = certs_renew_flags,
+    .options_size = sizeof(struct certs_renew_options),
+    .take_defaults = take_renewal_defaults,
+    .run = certs_renew_run,
+};

@@ -12,6 +12,7 @@
 #include "chorad/base/url.h"
 #include "chorad/managed.h"
 
+#include <limits.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -23,6 +24,10 @@
 #define PODS_MAX 7
 #define READYZ_TIMEOUT_MS 5000
 #define READYZ_PAUSE_S 2
+
+struct check_upgrade_options {
+    const char *timeout;
+};
 
 struct pod_probe {
     pthread_t thread;
@@ -142,10 +147,11 @@ static int await_safe_upgrade(struct upgrade *u, uint64_t deadline_ns,
     return err;
 }
 
-int cluster_check_upgrade_run(const struct options *options)
+static int cluster_check_upgrade_run(const struct invocation *call)
 {
-    char *const *args = options->args;
-    const char *mark = options->n_args == 5 ? strstr(args[1], "{}") : NULL;
+    const struct check_upgrade_options *options = call->options;
+    char *const *args = call->args;
+    const char *mark = call->n_args == 5 ? strstr(args[1], "{}") : NULL;
     struct upgrade u = {0};
     struct errmsg msg = {""};
     int64_t timeout_ns;
@@ -182,3 +188,27 @@ int cluster_check_upgrade_run(const struct options *options)
         return err == ERR_BUSY ? tool_fail(&msg) : tool_misuse(msg.text);
     return EXIT_OK;
 }
+
+static const struct flag chart_check_upgrade_flags[] = {
+    RESULT_TIMEOUT_FLAG(check_upgrade_options, timeout),
+    FLAGS_END,
+};
+
+static const char chart_check_upgrade_help[] =
+    "The metrics URL has {} for a member's number: http://store-{}:2381.\n"
+    "Different hashes of the pod template mean that all members restart.\n"
+    "The members are the installed ones, as NAME=URL,... It fails if a shrink\n"
+    "would lose the quorum, or if after --timeout no pod responds or one\n"
+    "below a ready one is not ready.";
+
+const struct command chart_check_upgrade_command = {
+    .name = "cluster check-upgrade",
+    .args = "<size> <URL> <old hash> <new hash> <members>",
+    .min_args = 1,
+    .max_args = INT_MAX,
+    .brief = "wait until an upgrade of the Helm chart stops no second member",
+    .help = chart_check_upgrade_help,
+    .flags = chart_check_upgrade_flags,
+    .options_size = sizeof(struct check_upgrade_options),
+    .run = cluster_check_upgrade_run,
+};

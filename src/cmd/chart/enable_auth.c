@@ -5,6 +5,10 @@
 #include <string.h>
 #include <unistd.h>
 
+struct enable_auth_options {
+    struct retry_options retry;
+};
+
 /* Succeeds only if it finds authentication already enabled, so the last attempt
  * also verifies the password. */
 static int attempt_enable_auth(struct retry *retry, void *arg)
@@ -32,14 +36,14 @@ static int attempt_enable_auth(struct retry *retry, void *arg)
 }
 
 /* A mistyped password would lock out an operator who has no certificate of root. */
-static int ask_for_new_password(struct options *options, struct arena *arena,
-                                struct errmsg *msg)
+static int ask_for_new_password(struct connection_options *options,
+                                struct arena *arena, struct errmsg *msg)
 {
-    if (options->password != NULL || options->user == NULL ||
-        strcmp(options->user, "root") != 0 || !isatty(STDIN_FILENO))
+    if (options->password.text != NULL || options->user.text == NULL ||
+        strcmp(options->user.text, "root") != 0 || !isatty(STDIN_FILENO))
         return 0;
-    options->password = tool_ask_password("Password: ", arena);
-    if (strcmp(options->password,
+    options->password.text = tool_ask_password("Password: ", arena);
+    if (strcmp(options->password.text,
                tool_ask_password("Type the password again: ", arena)) == 0)
         return 0;
     return err_set(msg, ERR_INVALID,
@@ -47,15 +51,16 @@ static int ask_for_new_password(struct options *options, struct arena *arena,
                    "command again");
 }
 
-int enable_auth_run(const struct options *given)
+static int enable_auth_run(const struct invocation *call)
 {
-    struct options options = *given;
+    struct enable_auth_options *options = call->options;
     struct arena arena = {0};
     struct retry retry = {0};
-    int err = ask_for_new_password(&options, &arena, &retry.msg);
+    int err =
+        ask_for_new_password(&options->retry.connection, &arena, &retry.msg);
 
     if (err == 0)
-        err = retry_run(&retry, &options, attempt_enable_auth, NULL);
+        err = retry_run(&retry, &options->retry, attempt_enable_auth, NULL);
     arena_close(&arena);
     if (err < 0)
         return err == ERR_INVALID ? tool_misuse(retry.msg.text)
@@ -63,3 +68,22 @@ int enable_auth_run(const struct options *given)
     (void)puts("authentication is enabled");
     return EXIT_OK;
 }
+
+static const struct flag chart_enable_auth_flags[] = {
+    RETRY_FLAGS(enable_auth_options, retry),
+    FLAGS_END,
+};
+
+static const char chart_enable_auth_help[] =
+    "Pass --user root and the new password. If authentication is already\n"
+    "enabled, the command only checks the password.";
+
+const struct command chart_enable_auth_command = {
+    .name = "cluster enable-auth",
+    .args = "",
+    .brief = "create the user root and enable authentication",
+    .help = chart_enable_auth_help,
+    .flags = chart_enable_auth_flags,
+    .options_size = sizeof(struct enable_auth_options),
+    .run = enable_auth_run,
+};

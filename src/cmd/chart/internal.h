@@ -8,6 +8,15 @@
 
 /* ---- retry.c ---- */
 
+struct retry_options {
+    const char *timeout;
+    struct connection_options connection;
+};
+
+extern const struct flag retry_flags[];
+#define RETRY_FLAGS(options, field)                                            \
+    FLAGS_SHARED(retry_flags, struct retry_options, options, field)
+
 struct retry {
     struct tool_connection connection;
     const char *endpoint; /* of the current attempt */
@@ -20,7 +29,7 @@ struct retry {
 /* Repeats `attempt`, at each of --endpoints in turn, until it returns 0 or --timeout
  * expires. ERR_CANCELED and rejected credentials end it at once. ERR_INVALID: bad flags.
  * `retry` starts zeroed, and afterwards holds only the error message. */
-int retry_run(struct retry *retry, const struct options *options,
+int retry_run(struct retry *retry, const struct retry_options *options,
               int (*attempt)(struct retry *retry, void *arg), void *arg);
 
 /* ---- running.c ---- */

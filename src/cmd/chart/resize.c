@@ -10,10 +10,17 @@
 #include "chorad/base/units.h"
 #include "chorad/base/url_compare.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define NUMBERS_MAX 16
+
+struct resize_options {
+    bool remove_only;
+    bool best_effort;
+    struct retry_options retry;
+};
 /* How long to wait for a rejoin to add the member that it has removed. */
 #define REJOIN_GAP_NS (10 * NS_PER_S)
 #define NUMBER_MARK "{}"
@@ -169,16 +176,18 @@ static int tolerate_unread_members(struct retry *retry, const struct resize *r,
     return 0;
 }
 
-int resize_run(const struct options *options)
+static int resize_run(const struct invocation *call)
 {
-    const char *pattern = options->args[options->n_args - 1];
+    const struct resize_options *options = call->options;
+    const struct connection_options *connection = &options->retry.connection;
+    const char *pattern = call->args[call->n_args - 1];
     const char *mark = strstr(pattern, NUMBER_MARK);
     struct resize r = {.remove_only = options->remove_only};
     struct retry retry = {0};
     uint64_t size;
     int err;
 
-    if (options->n_args != 2 || !flags_parse_number(options->args[0], &size) ||
+    if (call->n_args != 2 || !flags_parse_number(call->args[0], &size) ||
         size == 0 || size > NUMBERS_MAX || mark == NULL)
         return tool_misuse("expected a size from 1 to 16, and a peer URL with "
                            "{} in place of the member's number");
@@ -186,16 +195,45 @@ int resize_run(const struct options *options)
     for (size_t n = 0; n < NUMBERS_MAX; n++)
         r.urls[n] = mem_printf("%.*s%zu%s", (int)(mark - pattern), pattern, n,
                                mark + strlen(NUMBER_MARK));
-    err = retry_run(&retry, options, attempt_resize, &r);
+    err = retry_run(&retry, &options->retry, attempt_resize, &r);
     if (err < 0 && err != ERR_INVALID && options->best_effort &&
         !r.has_read_members)
         err = tolerate_unread_members(&retry, &r,
-                                      options->member_access.endpoint != NULL
-                                          ? options->member_access.endpoint
-                                          : options->endpoints);
+                                      connection->member_access.endpoint != NULL
+                                          ? connection->member_access.endpoint
+                                          : connection->endpoints.text);
     for (size_t n = 0; n < NUMBERS_MAX; n++)
         free(r.urls[n]);
     if (err == ERR_INVALID)
         return tool_misuse(retry.msg.text);
     return err < 0 ? tool_fail(&retry.msg) : EXIT_OK;
 }
+
+static const struct flag chart_resize_flags[] = {
+    {"remove-only", FLAG_IN(resize_options, remove_only), NULL, NULL,
+     "Remove the surplus members, but add and promote none."},
+    {"best-effort", FLAG_IN(resize_options, best_effort), NULL, NULL,
+     "Warn and exit with status 0 if the membership cannot be read, unless a\n"
+     "surplus member is running."},
+    RETRY_FLAGS(resize_options, retry),
+    FLAGS_END,
+};
+
+static const char chart_resize_help[] =
+    "The URL has {} in place of a member's number: http://store-{}:2380.\n"
+    "Members 0 to size - 1 become voters, one at a time, and must be started\n"
+    "with \"chorad cluster start\". Higher numbers are removed, if the other\n"
+    "voters have a quorum. If the command is interrupted, run it again.";
+
+const struct command chart_resize_command = {
+    .name = "cluster resize",
+    .args = "<size> <peer URL>",
+    .min_args = 1,
+    .max_args = INT_MAX,
+    .brief =
+        "add or remove numbered members, such as the pods of the Helm chart",
+    .help = chart_resize_help,
+    .flags = chart_resize_flags,
+    .options_size = sizeof(struct resize_options),
+    .run = resize_run,
+};

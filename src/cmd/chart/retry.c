@@ -8,6 +8,12 @@
 
 #define SIGNAL_EXIT_BASE 128
 
+const struct flag retry_flags[] = {
+    RESULT_TIMEOUT_FLAG(retry_options, timeout),
+    CONNECTION_FLAGS(retry_options, connection),
+    FLAGS_END,
+};
+
 static void exit_by_signal(int number)
 {
     _exit(SIGNAL_EXIT_BASE + number);
@@ -54,7 +60,7 @@ static int repeat_until(struct retry *retry, uint64_t deadline_ns,
     }
 }
 
-int retry_run(struct retry *retry, const struct options *options,
+int retry_run(struct retry *retry, const struct retry_options *options,
               int (*attempt)(struct retry *retry, void *arg), void *arg)
 {
     int64_t timeout_ns;
@@ -65,7 +71,8 @@ int retry_run(struct retry *retry, const struct options *options,
         return err;
     /* The first process of a container ignores SIGTERM by default. */
     (void)signal(SIGTERM, exit_by_signal);
-    err = tool_connection_init(&retry->connection, options, &retry->msg);
+    err = tool_connection_init(&retry->connection, &options->connection,
+                               &retry->msg);
     /* The client must not repeat a request, because each attempt chooses its
      * change from the current state. */
     retry->connection.config.no_retry = true;

@@ -13,6 +13,12 @@
 #include <string.h>
 #include <unistd.h>
 
+struct check_options {
+    struct data_dirs dirs;
+    const char *write_out;
+    bool progress;
+};
+
 /* Unless `quiet` is set, prints each problem immediately, because checking a
  * large store can take a long time. */
 void check_found(struct check *c, const char *fmt, ...)
@@ -84,12 +90,12 @@ void check_store(struct check *c)
     check_buckets(c);
 }
 
-int check_directory(struct check *c, const struct options *options,
+int check_directory(struct check *c, const struct data_dirs *dirs,
                     struct errmsg *msg)
 {
     int lock = -1;
     bool sound;
-    int err = place_name(&c->place, options, msg);
+    int err = place_name(&c->place, dirs, msg);
 
     if (err == 0)
         err = place_lock(&c->place, &lock, msg);
@@ -173,8 +179,9 @@ static void print_check_text(const struct check *c, bool is_superseded)
                      c->place.data_dir);
 }
 
-int check_run(const struct options *options)
+static int check_run(const struct invocation *call)
 {
+    const struct check_options *options = call->options;
     struct errmsg msg = {""};
     struct check c = {
         .progress = options->progress,
@@ -186,7 +193,7 @@ int check_run(const struct options *options)
 
     if (!print_knows(options->write_out))
         return EXIT_BAD_USAGE;
-    err = check_directory(&c, options, &msg);
+    err = check_directory(&c, &options->dirs, &msg);
     is_superseded =
         err == 0 && c.is_store_sound &&
         snap_dir_warn_if_newer(data_path(c.place.data_dir, DATA_SNAP).text,
@@ -200,3 +207,25 @@ int check_run(const struct options *options)
         return tool_fail(&msg);
     return c.n == 0 ? EXIT_OK : EXIT_DAMAGED;
 }
+
+static const struct flag check_flags[] = {
+    DATA_DIR_FLAGS(check_options, dirs),
+    FIELDS_FORMAT_FLAG(check_options, write_out),
+    PROGRESS_FLAG(check_options, progress),
+    FLAGS_END,
+};
+
+static const char check_help[] =
+    "Reports each problem and its location. Exit status: 0 no problems, 1\n"
+    "the check could not run, 3 problems found.";
+
+const struct command check_command = {
+    .name = "check",
+    .args = "",
+    .brief =
+        "verify all checksums and the consistency of the WAL and the store",
+    .help = check_help,
+    .flags = check_flags,
+    .options_size = sizeof(struct check_options),
+    .run = check_run,
+};

@@ -50,10 +50,11 @@ const char *tool_ask_password(const char *prompt, struct arena *arena)
 }
 
 static int read_user(struct tool_connection *connection,
-                     const struct options *options, struct errmsg *msg)
+                     const struct connection_options *options,
+                     struct errmsg *msg)
 {
-    char *user = arena_strdup(&connection->arena, options->user);
-    const char *password = options->password;
+    char *user = arena_strdup(&connection->arena, options->user.text);
+    const char *password = options->password.text;
     char *colon = strchr(user, ':');
 
     if (password == NULL && colon != NULL) {
@@ -77,14 +78,16 @@ static int read_user(struct tool_connection *connection,
 }
 
 int tool_connection_init(struct tool_connection *connection,
-                         const struct options *options, struct errmsg *msg)
+                         const struct connection_options *options,
+                         struct errmsg *msg)
 {
     struct member_access to = options->member_access;
     int err;
 
     if (to.endpoint == NULL)
-        to = (struct member_access){options->endpoints, options->cacert,
-                                    options->cert, options->key};
+        to = (struct member_access){options->endpoints.text,
+                                    options->cacert.text, options->cert.text,
+                                    options->key.text};
     *connection = (struct tool_connection){
         .config = {.ca_file = to.cacert,
                    .cert_file = to.cert,
@@ -99,7 +102,7 @@ int tool_connection_init(struct tool_connection *connection,
     if (err == 0)
         err = flags_read_duration("--command-timeout", options->command_timeout,
                                   1, &connection->timeout_ns, msg);
-    if (err == 0 && options->user != NULL && options->user[0] != '\0')
+    if (err == 0 && options->user.text != NULL && options->user.text[0] != '\0')
         err = read_user(connection, options, msg);
     return err;
 }
@@ -130,8 +133,7 @@ static void try_admin_files(struct tool_connection *connection)
         .response_type = &etcdserverpb__status_response__descriptor,
         .timeout_ns = connection->timeout_ns,
         .arena = &connection->arena};
-    const char *url = arena_take_string(
-        &connection->arena, mem_printf("https://%s", tool_default_endpoints));
+    const char *url = "https://" TOOL_DEFAULT_ENDPOINT;
     struct client_config config = {
         .endpoints = &url, .n_endpoints = 1, .no_retry = true};
     ProtobufCMessage *response;
@@ -171,45 +173,34 @@ static int use_member_in(struct tool_connection *connection, const char *root,
         msg);
 }
 
-/* Compares pointers: a value that did not come from a flag is NULL, the default
- * string, or the string that getenv returns. */
-bool tool_is_from_flag(const char *value, const char *variable)
-{
-    return value != NULL && value != tool_default_endpoints &&
-           value != getenv(variable);
-}
-
 /* A managed host whose settings are lost or invalid still has its cluster directory. */
 static bool may_use_host(const struct tool_connection *connection,
-                         const struct options *options)
+                         const struct connection_options *options)
 {
-    return options->endpoints == tool_default_endpoints &&
+    return options->endpoints.origin == FLAG_FROM_DEFAULT &&
            options->member_access.endpoint == NULL &&
            !client_config_has_tls(&connection->config) &&
            file_exists(MANAGED_DEFAULT_DIR);
 }
 
 int tool_connection_find(struct tool_connection *connection,
-                         const struct options *options)
+                         const struct connection_options *options)
 {
     struct errmsg msg = {""};
 
     if (tool_connection_init(connection, options, &msg) < 0)
         return tool_misuse(msg.text);
-    if (options->cluster.dir == NULL) {
+    if (options->dir == NULL) {
         if (may_use_host(connection, options))
             try_admin_files(connection);
         return EXIT_OK;
     }
-    if (tool_is_from_flag(options->endpoints, "ETCDCTL_ENDPOINTS") ||
-        tool_is_from_flag(options->cacert, "ETCDCTL_CACERT") ||
-        tool_is_from_flag(options->cert, "ETCDCTL_CERT") ||
-        tool_is_from_flag(options->key, "ETCDCTL_KEY"))
+    if (flag_is_given(options->endpoints) || flag_is_given(options->cacert) ||
+        flag_is_given(options->cert) || flag_is_given(options->key))
         return tool_misuse("--dir selects the endpoint and the certificates; "
                            "omit it, or omit those flags");
-    return use_member_in(connection, options->cluster.dir, &msg) < 0
-               ? tool_fail(&msg)
-               : EXIT_OK;
+    return use_member_in(connection, options->dir, &msg) < 0 ? tool_fail(&msg)
+                                                             : EXIT_OK;
 }
 
 static bool settings_name_cluster_dir(const struct member_settings *member)
@@ -230,20 +221,20 @@ bool tool_default_port_is_open(void)
 
 /* A cluster directory that the settings do not name may be a leftover beside another server. */
 int tool_connection_find_host(struct tool_connection *connection,
-                              const struct options *options)
+                              const struct connection_options *options,
+                              const struct member_settings *member)
 {
     int code = tool_connection_find(connection, options);
     struct managed_host host;
     char *url;
 
     if (code != EXIT_OK || !may_use_host(connection, options) ||
-        (!settings_name_cluster_dir(options->member) &&
-         tool_default_port_is_open()) ||
+        (!settings_name_cluster_dir(member) && tool_default_port_is_open()) ||
         access(MANAGED_DEFAULT_DIR "/admin.key", R_OK) != 0)
         return code;
     url = managed_host_read(MANAGED_DEFAULT_DIR, &host, NULL) == 0
               ? managed_url(host.address, host.port)
-              : mem_printf("https://%s", tool_default_endpoints);
+              : mem_strdup("https://" TOOL_DEFAULT_ENDPOINT);
     use_admin_files(connection, MANAGED_DEFAULT_DIR, &connection->config);
     (void)split_endpoints(connection,
                           arena_take_string(&connection->arena, url), NULL);

@@ -40,15 +40,13 @@ static bool is_same_dir(const char *first, const char *second)
     return is_same;
 }
 
-const struct member_settings *member_settings_of(const struct options *options)
+const struct member_settings *member_settings_of(
+    const struct member_settings *member, const char *name,
+    const char *data_dir)
 {
-    const struct member_settings *member = options->member;
-    const char *dir = options->data_dir;
-
     if (member == NULL ||
-        (options->name != NULL &&
-         strcmp(options->name, member->config.name) != 0) ||
-        (dir != NULL && !is_same_dir(dir, member->config.data_dir)))
+        (name != NULL && strcmp(name, member->config.name) != 0) ||
+        (data_dir != NULL && !is_same_dir(data_dir, member->config.data_dir)))
         return NULL;
     return member;
 }

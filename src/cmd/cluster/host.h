@@ -14,6 +14,16 @@ struct passwd;
 
 /* ---- site.c: where a host keeps its files ---- */
 
+struct site_options {
+    const char *dir;                  /* NULL: the system's paths */
+    struct server_flags server_flags; /* of init, join and set */
+};
+
+/* --dir */
+extern const struct flag site_flag[];
+#define SITE_FLAG(options, field)                                              \
+    FLAGS_SHARED(site_flag, struct site_options, options, field)
+
 struct site {
     char *root; /* contains the next two */
     char *dir;  /* the cluster directory */
@@ -26,7 +36,7 @@ struct site {
 };
 
 /* Call site_close even after an error. */
-int site_open(struct site *site, const struct options *options,
+int site_open(struct site *site, const struct site_options *options,
               struct errmsg *msg);
 void site_close(struct site *site);
 /* Fails if the host has a member's data or settings. */
@@ -49,10 +59,25 @@ int site_enter(const struct site *site, struct errmsg *msg);
 void site_leave(void);
 /* For the commands that need a member on this host: calls site_open and site_enter, and
  * connects to the member unless `admin` is NULL. Close both even after an error. */
-int site_open_member(struct site *site, const struct options *options,
+int site_open_member(struct site *site, const struct site_options *options,
                      struct admin **admin, struct errmsg *msg);
 
 /* ---- new_host.c: the flags that describe a new host ---- */
+
+struct new_host_options {
+    const char *name;
+    const char *host;
+    uint64_t port;
+    const char *timeout;
+    bool skip_backup_check;
+};
+
+extern const struct flag new_host_flags[];
+#define NEW_HOST_FLAGS(options, field)                                         \
+    FLAGS_SHARED(new_host_flags, struct new_host_options, options, field)
+extern const struct flag skip_backup_check_flag[];
+#define SKIP_BACKUP_CHECK_FLAG(options, field)                                 \
+    FLAGS_SHARED(skip_backup_check_flag, bool, options, field)
 
 #define HOST_NAMES_MAX 32
 
@@ -75,7 +100,7 @@ struct new_host {
 void new_host_close(struct new_host *new);
 
 /* Reads --host, --port and --timeout. */
-int new_host_read(struct new_host *out, const struct options *options,
+int new_host_read(struct new_host *out, const struct new_host_options *options,
                   struct errmsg *msg);
 /* Writes the host's name, which is empty if that is no DNS name. */
 void new_host_system_name(char out[MANAGED_ADDRESS_SIZE]);
@@ -123,7 +148,7 @@ int server_flag_add(const struct server_flag *flag, struct env_list *out,
 /* Fails if the flags choose compaction by revision, but no number of revisions. */
 int server_flags_check_compaction(const struct env_list *given,
                                   struct errmsg *msg);
-int server_flags_read(const struct options *options, struct env_list *out,
+int server_flags_read(const struct server_flags *flags, struct env_list *out,
                       struct errmsg *msg);
 void server_flags_add_defaults(struct env_list *settings);
 /* Parses and checks the settings as the server does. Close `config` after an error too. */

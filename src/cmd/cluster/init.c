@@ -13,16 +13,25 @@
 
 #define INIT_UNFINISHED "init-unfinished"
 
-static int describe_founder(struct new_host *new, const struct options *options,
+struct init_options {
+    struct new_host_options host;
+    const char *cert_lifetime;
+    struct host_restore_options restore;
+    struct site_options site;
+};
+
+static int describe_founder(struct new_host *new,
+                            const struct init_options *options,
                             struct errmsg *msg)
 {
     struct managed_host *host = &new->host;
-    const char *name = options->cluster.name;
+    const char *name = options->host.name;
     char short_name[MANAGED_ADDRESS_SIZE];
-    int err = new_host_read(new, options, msg);
+    int err = new_host_read(new, &options->host, msg);
 
     if (err < 0)
         return err;
+    new->is_restored = options->restore.from != NULL;
     new_host_system_name(short_name);
     if (!new->has_address &&
         config_default_host(host->address, sizeof(host->address)) < 0)
@@ -39,9 +48,9 @@ static int describe_founder(struct new_host *new, const struct options *options,
     memcpy(host->name, name, strlen(name) + 1);
     host->is_founder = true;
     host_identity_format(name, random_u64(), host->identity);
-    return cluster_read_duration(
-        "--cert-lifetime", options->cluster.cert_lifetime,
-        MANAGED_LIFETIME_MIN_S, &host->lifetime_s, msg);
+    return cluster_read_duration("--cert-lifetime", options->cert_lifetime,
+                                 MANAGED_LIFETIME_MIN_S, &host->lifetime_s,
+                                 msg);
 }
 
 static void print_dry_run(const struct site *site, const struct new_host *new)
@@ -151,7 +160,7 @@ static int create_cluster_files(struct site *site, struct new_host *new,
 }
 
 static int found_cluster(struct site *site, struct new_host *new,
-                         const struct options *options, struct errmsg *msg)
+                         const struct init_options *options, struct errmsg *msg)
 {
     char *marker = mem_printf("%s/" INIT_UNFINISHED, site->dir);
     int err = 0;
@@ -159,7 +168,7 @@ static int found_cluster(struct site *site, struct new_host *new,
     if (!settings_are_saved(site))
         err = create_cluster_files(site, new, msg);
     if (err == 0 && !settings_are_saved(site))
-        err = restore_founder(site, new, options, msg);
+        err = restore_founder(site, new, &options->restore, msg);
     if (err == 0)
         err = settings_save(site, new, msg);
     if (err == 0)
@@ -174,27 +183,44 @@ static int found_cluster(struct site *site, struct new_host *new,
     return err;
 }
 
-int cluster_init_run(const struct options *options)
+/* --from is read with the S3 flags that the command has got for the server. */
+static void take_backup_flags(const struct server_flags *given,
+                              struct backup_options *backup)
 {
+    for (size_t i = 0; i < given->count; i++)
+        for (const struct flag *flag = backup_location_flags;
+             flag->type != FLAG_IS_END; flag++)
+            if (strcmp(flag->name, given->items[i].name) == 0)
+                (void)flag_store(flag, backup,
+                                 (struct flag_text){given->items[i].value,
+                                                    FLAG_FROM_COMMAND_LINE});
+}
+
+static int cluster_init_run(const struct invocation *call)
+{
+    struct init_options *options = call->options;
     struct errmsg msg = {""};
     struct new_host new = {0};
     struct site site;
     int err = describe_founder(&new, options, &msg);
 
-    if (err < 0 || server_flags_read(options, &new.given, &msg) < 0) {
+    if (err < 0 ||
+        server_flags_read(&options->site.server_flags, &new.given, &msg) < 0) {
         new_host_close(&new);
         return tool_misuse(msg.text);
     }
-    err = site_open(&site, options, &msg);
+    take_backup_flags(&options->site.server_flags,
+                      &options->restore.source.backup);
+    err = site_open(&site, &options->site, &msg);
     /* The member needs the gRPC library to enable authentication, so report its
      * absence before anything is created. */
     if (err == 0)
         err = client_load_library(&msg);
     if (err == 0)
-        err = restore_check_init(&site, &new, options, &msg);
+        err = restore_check_init(&site, &new, &options->restore, &msg);
     if (err == 0)
-        err = check_founder(&site, &new, options->cluster.dry_run, &msg);
-    if (err == 0 && options->cluster.dry_run)
+        err = check_founder(&site, &new, options->restore.dry_run, &msg);
+    if (err == 0 && options->restore.dry_run)
         print_dry_run(&site, &new);
     else if (err == 0)
         err = found_cluster(&site, &new, options, &msg);
@@ -202,3 +228,42 @@ int cluster_init_run(const struct options *options)
     new_host_close(&new);
     return err < 0 ? tool_fail(&msg) : EXIT_OK;
 }
+
+static const struct flag cluster_init_flags[] = {
+    PROGRESS_FLAG(init_options, restore.progress),
+    NEW_HOST_FLAGS(init_options, host),
+    {"cert-lifetime", FLAG_IN(init_options, cert_lifetime), "DURATION", "8760h",
+     "Validity of the members' certificates. Each is renewed after half of "
+     "it."},
+    {"dry-run", FLAG_IN(init_options, restore.dry_run), NULL, NULL,
+     "Check the host and print the settings, but change nothing."},
+    RESTORE_FROM_FLAG(init_options, restore),
+    SITE_FLAG(init_options, site),
+    RESTORE_POINT_FLAGS(init_options, restore.source),
+    BACKUP_IDENTITY_FLAG(init_options, restore.source.backup),
+    BACKUP_HISTORY_FLAG(init_options, restore.source.backup),
+    SERVER_FLAGS(init_options, site.server_flags),
+    FLAGS_END,
+};
+
+static const char cluster_init_help[] =
+    "Creates the CAs, the certificates and the settings, and starts the\n"
+    "service. Without systemd, it prints the command that starts the member.\n"
+    "It refuses a host that already has settings or data. If the command is\n"
+    "interrupted, run it again.\n"
+    "It also takes the server's flags, such as --backup-url, and writes them\n"
+    "to the settings. AWS_* variables for the member must be in that file.\n"
+    "With --from, the cluster starts with a snapshot's or a backup's data.\n"
+    "It backs up only to --backup-url: pass the source's URL again to\n"
+    "replace a lost cluster, but not for a drill.";
+
+const struct command cluster_init_command = {
+    .name = "cluster init",
+    .args = "",
+    .brief =
+        "set up this host as the first member, with TLS and authentication",
+    .help = cluster_init_help,
+    .flags = cluster_init_flags,
+    .options_size = sizeof(struct init_options),
+    .run = cluster_init_run,
+};

@@ -6,6 +6,11 @@
 
 #include <stdlib.h>
 
+struct invite_options {
+    const char *ttl;
+    struct site_options site;
+};
+
 static int check_name_is_free(struct admin *admin, const char *name,
                               struct errmsg *msg)
 {
@@ -21,9 +26,10 @@ static int check_name_is_free(struct admin *admin, const char *name,
     return err;
 }
 
-int cluster_invite_run(const struct options *options)
+static int cluster_invite_run(const struct invocation *call)
 {
-    const char *name = options->args[0];
+    const struct invite_options *options = call->options;
+    const char *name = call->args[0];
     struct errmsg msg = {""};
     struct admin *admin = NULL;
     struct managed_token token;
@@ -34,10 +40,9 @@ int cluster_invite_run(const struct options *options)
     int err;
 
     if (managed_check_name(name, &msg) < 0 ||
-        cluster_read_duration("--ttl", options->cluster.ttl, 1, &ttl_s, &msg) <
-            0)
+        cluster_read_duration("--ttl", options->ttl, 1, &ttl_s, &msg) < 0)
         return tool_misuse(msg.text);
-    err = site_open_member(&site, options, &admin, &msg);
+    err = site_open_member(&site, &options->site, &admin, &msg);
     if (err == 0)
         err = check_name_is_free(admin, name, &msg);
     if (err == 0)
@@ -69,8 +74,9 @@ static void print_invitation(const char *name,
                  utc_format(expiry, invitation->expires_s));
 }
 
-int cluster_invitations_run(const struct options *options)
+static int cluster_invitations_run(const struct invocation *call)
 {
+    const struct site_options *options = call->options;
     struct errmsg msg = {""};
     struct site site;
     int err = site_open_member(&site, options, NULL, &msg);
@@ -83,9 +89,10 @@ int cluster_invitations_run(const struct options *options)
     return err < 0 ? tool_fail(&msg) : EXIT_OK;
 }
 
-int cluster_revoke_run(const struct options *options)
+static int cluster_revoke_run(const struct invocation *call)
 {
-    const char *name = options->args[0];
+    const struct site_options *options = call->options;
+    const char *name = call->args[0];
     struct errmsg msg = {""};
     struct site site;
     int err;
@@ -110,3 +117,46 @@ int cluster_revoke_run(const struct options *options)
         name);
     return EXIT_OK;
 }
+
+static const struct flag cluster_invite_flags[] = {
+    {"ttl", FLAG_IN(invite_options, ttl), "DURATION", "1h",
+     "How long the token is valid."},
+    SITE_FLAG(invite_options, site),
+    FLAGS_END,
+};
+
+static const char cluster_invite_help[] =
+    "Run it on a member, which must keep running until the host has joined.\n"
+    "It replaces this member's earlier token for the name.";
+
+const struct command cluster_invite_command = {
+    .name = "cluster invite",
+    .args = "<name>",
+    .min_args = 1,
+    .max_args = 1,
+    .brief = "print a token with which one host can join under that name",
+    .help = cluster_invite_help,
+    .flags = cluster_invite_flags,
+    .options_size = sizeof(struct invite_options),
+    .run = cluster_invite_run,
+};
+
+const struct command cluster_invitations_command = {
+    .name = "cluster invitations",
+    .args = "",
+    .brief = "list the invitations that this member has issued",
+    .flags = site_flag,
+    .options_size = sizeof(struct site_options),
+    .run = cluster_invitations_run,
+};
+
+const struct command cluster_revoke_command = {
+    .name = "cluster revoke",
+    .args = "<name>",
+    .min_args = 1,
+    .max_args = 1,
+    .brief = "revoke the token that this member has issued for a name",
+    .flags = site_flag,
+    .options_size = sizeof(struct site_options),
+    .run = cluster_revoke_run,
+};

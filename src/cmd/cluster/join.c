@@ -19,6 +19,12 @@
 
 #define TOKEN_FILE_MAX_BYTES 4096
 
+struct join_options {
+    struct new_host_options host;
+    const char *token_file;
+    struct site_options site;
+};
+
 /* ---- the token ---- */
 
 static int read_token_file(const char *path, struct managed_token *token,
@@ -47,12 +53,12 @@ static int read_token_file(const char *path, struct managed_token *token,
     return managed_token_parse(bytes_of(text, len), token, msg);
 }
 
-static int read_token(const struct options *options,
+/* `word` is the command's argument, or NULL. */
+static int read_token(char *word, const struct join_options *options,
                       struct managed_token *token, struct errmsg *msg)
 {
-    const char *path = options->cluster.token_file;
-    const char *name = options->cluster.name;
-    char *word = options->n_args > 0 ? options->args[0] : NULL;
+    const char *path = options->token_file;
+    const char *name = options->host.name;
     int err;
 
     if (word != NULL && path != NULL)
@@ -282,27 +288,61 @@ static int join_cluster(struct join *join, struct errmsg *msg)
     return err < 0 ? err : service_start_member(site, &join->new, msg);
 }
 
-int cluster_join_run(const struct options *options)
+static int cluster_join_run(const struct invocation *call)
 {
+    const struct join_options *options = call->options;
     struct errmsg msg = {""};
     struct join join = {0};
     int err;
 
-    if (new_host_read(&join.new, options, &msg) < 0 ||
-        server_flags_read(options, &join.new.given, &msg) < 0) {
+    if (new_host_read(&join.new, &options->host, &msg) < 0 ||
+        server_flags_read(&options->site.server_flags, &join.new.given, &msg) <
+            0) {
         new_host_close(&join.new);
         return tool_misuse(msg.text);
     }
-    err = site_open(&join.site, options, &msg);
+    err = site_open(&join.site, &options->site, &msg);
     /* Load the gRPC library first, so that its absence is reported before the
      * single-use token is redeemed. */
     if (err == 0)
         err = client_load_library(&msg);
     if (err == 0)
-        err = read_token(options, &join.token, &msg);
+        err = read_token(call->n_args > 0 ? call->args[0] : NULL, options,
+                         &join.token, &msg);
     if (err == 0)
         err = join_cluster(&join, &msg);
     site_close(&join.site);
     new_host_close(&join.new);
     return err < 0 ? tool_fail(&msg) : EXIT_OK;
 }
+
+static const struct flag cluster_join_flags[] = {
+    NEW_HOST_FLAGS(join_options, host),
+    {"token-file", FLAG_IN(join_options, token_file), "FILE", NULL,
+     "File that holds the token."},
+    SITE_FLAG(join_options, site),
+    SERVER_FLAGS(join_options, site.server_flags),
+    FLAGS_END,
+};
+
+static const char cluster_join_help[] =
+    "Gets the CAs, creates the certificates and the settings, and starts the\n"
+    "member as a learner, which becomes a voter once it has caught up. "
+    "Without\n"
+    "a token or --token-file, it reads the token from standard input. If the\n"
+    "command is interrupted, run it again.\n"
+    "It copies the cluster-wide settings of the inviting member, but no "
+    "secrets\n"
+    "or files. The server's flags override them, or add this host's own.";
+
+const struct command cluster_join_command = {
+    .name = "cluster join",
+    .args = "[<token>]",
+    .max_args = 1,
+    .brief = "set up this host as a further member",
+    .help = cluster_join_help,
+    .flags = cluster_join_flags,
+    .options_size = sizeof(struct join_options),
+    .has_secret_args = true,
+    .run = cluster_join_run,
+};

@@ -103,19 +103,20 @@ static int remove_and_revoke(struct removal *removal, const char *given,
     return 0;
 }
 
-int cluster_remove_run(const struct options *options)
+static int cluster_remove_run(const struct invocation *call)
 {
+    const struct site_options *options = call->options;
     struct errmsg msg = {""};
     struct removal removal = {0};
     struct site site;
     size_t revoked = 0;
     int err;
 
-    if (managed_check_name(options->args[0], &msg) < 0)
+    if (managed_check_name(call->args[0], &msg) < 0)
         return tool_misuse(msg.text);
     err = site_open_member(&site, options, &removal.admin, &msg);
     if (err == 0)
-        err = remove_and_revoke(&removal, options->args[0], &revoked, &msg);
+        err = remove_and_revoke(&removal, call->args[0], &revoked, &msg);
     admin_close(removal.admin);
     site_close(&site);
     if (err < 0)
@@ -129,3 +130,24 @@ int cluster_remove_run(const struct options *options)
         "Erase the cluster directory on that host, which holds the CA keys.");
     return revoked > 0 ? EXIT_OK : EXIT_DAMAGED;
 }
+
+static const char cluster_remove_help[] =
+    "Run it on a running member. It moves the leadership first, and refuses\n"
+    "if the remaining voters have no quorum. The name can also be a member "
+    "ID.\n"
+    "The host keeps the CA keys and a valid server certificate. Erase them,\n"
+    "or run \"chorad cluster rotate-ca\".\n"
+    "If the command is interrupted, run it again. Exit status: 0 success,\n"
+    "1 failure, 3 the member was removed but had no registered certificate.";
+
+const struct command cluster_remove_command = {
+    .name = "cluster remove",
+    .args = "<name>",
+    .min_args = 1,
+    .max_args = 1,
+    .brief = "remove a member and revoke its certificates",
+    .help = cluster_remove_help,
+    .flags = site_flag,
+    .options_size = sizeof(struct site_options),
+    .run = cluster_remove_run,
+};

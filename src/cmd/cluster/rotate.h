@@ -4,6 +4,6 @@
 
 #include "cmd/cli.h"
 
-int cluster_rotate_ca_run(const struct options *options);
+extern const struct command cluster_rotate_ca_command;
 
 #endif

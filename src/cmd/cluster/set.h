@@ -4,6 +4,6 @@
 
 #include "cmd/cli.h"
 
-int cluster_set_run(const struct options *options);
+extern const struct command cluster_set_command;
 
 #endif

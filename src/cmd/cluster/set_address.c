@@ -303,12 +303,13 @@ static int move_member(struct move *move, struct errmsg *msg)
                     "address to it again, and move that host last. Last error");
 }
 
-int cluster_set_address_run(const struct options *options)
+static int cluster_set_address_run(const struct invocation *call)
 {
+    const struct site_options *options = call->options;
     char *names[HOST_NAMES_MAX];
     struct move move = {.names = {names, 0}};
     struct errmsg msg = {""};
-    char *rest = options->args[0];
+    char *rest = call->args[0];
     int err;
 
     for (char *name; (name = strsep(&rest, ",")) != NULL;) {
@@ -337,3 +338,22 @@ int cluster_set_address_run(const struct options *options)
     (void)puts("Update any client that has an old address.");
     return EXIT_OK;
 }
+
+static const char cluster_set_address_help[] =
+    "Adds the address and the further names to the member's certificates,\n"
+    "replaces the old address in its settings, updates its peer URL in the\n"
+    "cluster and restarts the service. The ports stay the same. If the "
+    "command\n"
+    "is interrupted, run it again.";
+
+const struct command cluster_set_address_command = {
+    .name = "cluster set-address",
+    .args = "<address>[,<name>...]",
+    .min_args = 1,
+    .max_args = 1,
+    .brief = "move the member on this host to the host's new address",
+    .help = cluster_set_address_help,
+    .flags = site_flag,
+    .options_size = sizeof(struct site_options),
+    .run = cluster_set_address_run,
+};

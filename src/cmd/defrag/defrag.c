@@ -9,11 +9,17 @@
 
 #include <stdlib.h>
 
-int defrag_run(const struct options *options)
+struct defrag_options {
+    struct data_dirs dirs;
+    bool progress;
+};
+
+static int defrag_run(const struct invocation *call)
 {
+    const struct defrag_options *options = call->options;
     struct errmsg msg = {""};
     struct place place;
-    int err = place_open_existing(&place, options, &msg);
+    int err = place_open_existing(&place, &options->dirs, &msg);
 
     if (err == 0)
         err = data_layout_check_store_file(place.data_dir, &msg);
@@ -35,3 +41,25 @@ int defrag_run(const struct options *options)
     place_close(&place);
     return err == 0 ? EXIT_OK : tool_fail(&msg);
 }
+
+static const struct flag defrag_flags[] = {
+    DATA_DIR_FLAGS(defrag_options, dirs),
+    ETCDUTL_FORMAT_FLAG,
+    ETCDUTL_TIMEOUT_FLAG,
+    PROGRESS_FLAG(defrag_options, progress),
+    FLAGS_END,
+};
+
+static const char defrag_help[] =
+    "The member must be stopped. To defragment a running member, use\n"
+    "etcdctl defrag.";
+
+const struct command defrag_command = {
+    .name = "defrag",
+    .args = "",
+    .brief = "return the store's free space to the file system",
+    .help = defrag_help,
+    .flags = defrag_flags,
+    .options_size = sizeof(struct defrag_options),
+    .run = defrag_run,
+};

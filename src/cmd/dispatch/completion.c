@@ -1,4 +1,4 @@
-/* Generates shell completion from the command and flag tables.
+/* Generates shell completion from the commands and their flags.
  *
  * Each script joins the words before the cursor into a line, with a blank before and
  * after each, and appends "-" if the current word begins with one. The first pattern
@@ -111,7 +111,7 @@ static const char *list_text(struct buf *list)
 
 /* Adds the flag to the list, and prints the cases of its value if it has one. */
 static void add_flag(const struct shell *shell, const char *start,
-                     const struct flag_info *flag, struct buf *list)
+                     const struct flag *flag, struct buf *list)
 {
     const char letter[] = {'-', flag->letter, ' ', '\0'};
     const char *offer = flag->value;
@@ -133,7 +133,7 @@ static void add_flag(const struct shell *shell, const char *start,
 static void add_server_flags(const struct shell *shell, const char *start,
                              struct buf *list)
 {
-    struct flag_info flag = {0};
+    struct flag flag = {0};
 
     for (size_t i = 0; (flag.name = config_flag_name(i, &flag.value)) != NULL;
          i++)
@@ -146,11 +146,12 @@ static void print_command_cases(const struct shell *shell,
     char *start = mem_printf("%s ", command->name);
     const char *args = command->args;
     struct buf flags = {0};
+    struct flag_table table;
 
-    for (size_t i = 0; i < tool_flag_count; i++)
-        if (flags_belongs(command, &tool_flags[i]))
-            add_flag(shell, start, &tool_flags[i], &flags);
-    if (strstr(args, "<server flag>") != NULL || flags_include_server(command))
+    flags_expand(command->flags, &table);
+    for (size_t i = 0; i < table.count; i++)
+        add_flag(shell, start, &table.rows[i], &flags);
+    if (strstr(args, "<server flag>") != NULL || table.has_server_flags)
         add_server_flags(shell, start, &flags);
     print_case(shell, start, "-", list_text(&flags));
     if (strchr(args, '|') != NULL)
@@ -172,10 +173,10 @@ static void print_word_cases(const struct shell *shell, const char *before)
     struct buf seconds = {0};
 
     for (size_t i = 0; i < tool_command_count; i++) {
-        const char *name = tool_commands[i].name;
-        const char *second = command_second_word(&tool_commands[i]);
+        const char *name = tool_commands[i]->name;
+        const char *second = command_second_word(tool_commands[i]);
         const char *next =
-            i + 1 < tool_command_count ? tool_commands[i + 1].name : "";
+            i + 1 < tool_command_count ? tool_commands[i + 1]->name : "";
         size_t len = strcspn(name, " ");
         char *start;
 
@@ -203,7 +204,7 @@ static void print_script(const struct shell *shell)
     print_word_cases(shell, "");
     print_word_cases(shell, "help ");
     for (size_t i = 0; i < tool_command_count; i++)
-        print_command_cases(shell, &tool_commands[i]);
+        print_command_cases(shell, tool_commands[i]);
     add_server_flags(shell, "", &flags);
     buf_printf(&flags, "--help");
     print_case(shell, "-", "", list_text(&flags));
@@ -211,16 +212,32 @@ static void print_script(const struct shell *shell)
     buf_close(&flags);
 }
 
-int completion_run(const struct options *options)
+static int completion_run(const struct invocation *call)
 {
     for (size_t i = 0; i < sizeof(shells) / sizeof(shells[0]); i++) {
-        if (strcmp(options->args[0], shells[i].name) == 0) {
+        if (strcmp(call->args[0], shells[i].name) == 0) {
             print_script(&shells[i]);
             return EXIT_OK;
         }
     }
     (void)fprintf(stderr,
                   "Error: no completion for \"%s\"; use bash, zsh or fish\n",
-                  options->args[0]);
+                  call->args[0]);
     return EXIT_BAD_USAGE;
 }
+
+static const char completion_help[] =
+    "To enable completion in the current shell, run one of:\n"
+    "  source <(chorad completion bash)\n"
+    "  source <(chorad completion zsh)\n"
+    "  chorad completion fish | source";
+
+const struct command completion_command = {
+    .name = "completion",
+    .args = "bash|zsh|fish",
+    .min_args = 1,
+    .max_args = 1,
+    .brief = "print a shell completion script",
+    .help = completion_help,
+    .run = completion_run,
+};

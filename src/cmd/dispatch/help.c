@@ -1,12 +1,9 @@
-/* Generates help and suggestions from the command and flag tables. */
+/* Prints the help, which it generates from the commands and their flags, and the version. */
 #include "internal.h"
 
-#include "chorad/base/mem.h"
-#include "chorad/base/spelling.h"
 #include "chorad/config.h"
 
 #include <fnmatch.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* Prints each line of the text, indented by four spaces. */
@@ -20,30 +17,32 @@ static void print_indented(FILE *out, const char *text)
     }
 }
 
-static void print_flag(FILE *out, const struct flag_info *info)
+static void print_flag(FILE *out, const struct flag *flag)
 {
-    if (info->letter != 0)
-        (void)fprintf(out, "  -%c, --%s", info->letter, info->name);
+    if (flag->letter != 0)
+        (void)fprintf(out, "  -%c, --%s", flag->letter, flag->name);
     else
-        (void)fprintf(out, "  --%s", info->name);
-    if (info->value != NULL)
-        (void)fprintf(out, " %s", info->value);
-    if (info->fallback != NULL)
-        (void)fprintf(out, " (default %s)", info->fallback);
+        (void)fprintf(out, "  --%s", flag->name);
+    if (flag->value != NULL)
+        (void)fprintf(out, " %s", flag->value);
+    if (flag->fallback != NULL)
+        (void)fprintf(out, " (default %s)", flag->fallback);
     (void)fputc('\n', out);
-    print_indented(out, info->help);
+    print_indented(out, flag->help);
 }
 
 void help_print(FILE *out, const struct command *command)
 {
+    struct flag_table flags;
+
+    flags_expand(command->flags, &flags);
     (void)fprintf(out, "chorad %s %s: %s.\n", command->name, command->args,
                   command->brief);
     if (command->help != NULL)
         (void)fprintf(out, "\n%s\n", command->help);
     (void)fputs("\nFlags:\n", out);
-    for (size_t i = 0; i < tool_flag_count; i++)
-        if (flags_belongs(command, &tool_flags[i]))
-            print_flag(out, &tool_flags[i]);
+    for (size_t i = 0; i < flags.count; i++)
+        print_flag(out, &flags.rows[i]);
 }
 
 /* The groups of the program's help, in their order there. A command is in the last group
@@ -87,76 +86,32 @@ void tool_print_help(FILE *out)
     for (size_t group = 0; group < HELP_GROUP_COUNT; group++) {
         (void)fprintf(out, "\n%s:\n", help_groups[group].title);
         for (size_t i = 0; i < tool_command_count; i++)
-            if (find_help_group(&tool_commands[i]) == group)
+            if (find_help_group(tool_commands[i]) == group)
                 (void)fprintf(out, "  chorad %s\n    %s.\n",
-                              tool_commands[i].name, tool_commands[i].brief);
+                              tool_commands[i]->name, tool_commands[i]->brief);
     }
     (void)fputc('\n', out);
     config_print_usage(out);
     config_print_help(out);
 }
 
-int version_run(const struct options *options)
+static int version_run(const struct invocation *call)
 {
-    (void)options;
+    (void)call;
     config_print_version(stdout);
     return EXIT_OK;
 }
 
-/* ---- suggestions ---- */
+static const struct flag version_flags[] = {
+    ETCDUTL_FORMAT_FLAG,
+    ETCDUTL_TIMEOUT_FLAG,
+    FLAGS_END,
+};
 
-static bool is_command_flag(const char *name)
-{
-    for (size_t i = 0; i < tool_flag_count; i++)
-        if (strcmp(tool_flags[i].name, name) == 0)
-            return true;
-    return false;
-}
-
-char *tool_suggest(const char *word)
-{
-    const char *start = word + strspn(word, "-");
-    char *typed = mem_printf("%.*s", (int)strcspn(start, "="), start);
-    struct spelling command = {.typed = typed};
-    struct spelling flag = {.typed = typed};
-    const char *name;
-    const char *value;
-    char *text = NULL;
-
-    for (size_t i = 0; i < tool_command_count; i++) {
-        name = tool_commands[i].name;
-        spelling_consider(&command, name, strcspn(name, " "));
-        spelling_consider(&command, name, strlen(name));
-    }
-    for (size_t i = 0; (name = config_flag_name(i, &value)) != NULL; i++)
-        spelling_consider(&flag, name, strlen(name));
-    /* A word without dashes must be very close to a flag. Being part of its
-     * name, as "put" is of --log-outputs, is not enough. */
-    if (start == word && flag.cost > SPELLING_ONE_ERROR)
-        flag.name = NULL;
-    /* In a tie, a word with dashes is taken for a flag, and one without for a
-     * command. */
-    if (start != word && is_command_flag(typed))
-        text = mem_printf(
-            "--%s is a flag of a command, which is missing.%s%s%s", typed,
-            flag.name != NULL ? " For a member, did you mean --" : "",
-            flag.name != NULL ? flag.name : "", flag.name != NULL ? "?" : "");
-    else if (command.name != NULL &&
-             (flag.name == NULL || command.cost < flag.cost + (start == word)))
-        text = mem_printf("Did you mean \"chorad %.*s\"?", command.len,
-                          command.name);
-    else if (flag.name != NULL)
-        text = mem_printf("Did you mean --%s?", flag.name);
-    free(typed);
-    return text;
-}
-
-void tool_report_unknown(const char *word)
-{
-    char *advice = tool_suggest(word);
-
-    (void)fprintf(stderr, "Error: unknown command \"%s\". %s\n", word,
-                  advice != NULL ? advice
-                                 : "\"chorad help\" lists the commands.");
-    free(advice);
-}
+const struct command version_command = {
+    .name = "version",
+    .args = "",
+    .brief = "print the version",
+    .flags = version_flags,
+    .run = version_run,
+};

@@ -27,7 +27,7 @@ static void add_etcdctl_variable(struct buf *out, const char *name,
  * password is never printed, so etcdctl prompts for one that was given as a
  * flag. */
 static const char *etcdctl_variables(struct tool_connection *connection,
-                                     const struct options *options)
+                                     const struct connection_options *options)
 {
     const struct client_config *config = &connection->config;
     const char *user = getenv("ETCDCTL_USER");
@@ -40,7 +40,7 @@ static const char *etcdctl_variables(struct tool_connection *connection,
     if (config->skip_verify)
         add_etcdctl_variable(&out, "ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "true");
     if (config->user != NULL &&
-        (user == NULL || strcmp(user, options->user) != 0))
+        (user == NULL || strcmp(user, options->user.text) != 0))
         add_etcdctl_variable(&out, "ETCDCTL_USER", config->user);
     buf_append(&out, "", 1);
     text = arena_strdup(&connection->arena, (char *)out.data);
@@ -97,7 +97,7 @@ static void find_renewable(struct tool_connection *connection,
 }
 
 void doctor_collect_client(struct tool_connection *connection,
-                           const struct options *options,
+                           const struct connection_options *options,
                            struct doctor_cluster *cluster)
 {
     const char *cert_file = connection->config.cert_file;

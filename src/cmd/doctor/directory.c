@@ -95,32 +95,31 @@ static bool is_managed_directory(const char *data_dir)
 
 /* ERR_NOTFOUND if etcd has run since the import, as for a directory without a store. */
 static int check_current_store(struct check *check,
-                               const struct options *options,
-                               struct errmsg *msg)
+                               const struct data_dirs *dirs, struct errmsg *msg)
 {
     int err;
 
-    if (options->data_dir == NULL ||
-        !import_is_superseded(options->data_dir, options->wal_dir))
-        return check_directory(check, options, msg);
-    err = place_name(&check->place, options, msg);
+    if (dirs->data_dir == NULL ||
+        !import_is_superseded(dirs->data_dir, dirs->wal_dir))
+        return check_directory(check, dirs, msg);
+    err = place_name(&check->place, dirs, msg);
     return err < 0 ? err : ERR_NOTFOUND;
 }
 
-int doctor_collect_directory(const struct options *options,
+int doctor_collect_directory(const struct data_dirs *dirs,
                              struct doctor_cluster *cluster, struct errmsg *msg)
 {
-    struct check check = {.progress = options->progress, .quiet = true};
-    int err = check_current_store(&check, options, msg);
+    struct check check = {.quiet = true};
+    int err = check_current_store(&check, dirs, msg);
 
     cluster->offline = true;
     cluster->members_unknown = true;
-    cluster->data_dir = options->data_dir != NULL ? options->data_dir : "";
+    cluster->data_dir = dirs->data_dir != NULL ? dirs->data_dir : "";
     cluster->on_managed_host = is_managed_directory(cluster->data_dir);
     if (err == ERR_BUSY)
         cluster->unverified = doctor_text_of(
             "the directory is in use; run doctor with --endpoints instead");
-    else if (err == ERR_NOTFOUND && is_etcd_directory(options->data_dir))
+    else if (err == ERR_NOTFOUND && is_etcd_directory(dirs->data_dir))
         cluster->unverified = doctor_text_of(
             "the directory is etcd's; run doctor with --endpoints instead");
     else if (err == 0 && check.place.store == NULL)

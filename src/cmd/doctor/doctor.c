@@ -7,8 +7,15 @@
 
 #include <stdlib.h>
 
+struct doctor_options {
+    struct data_dirs dirs;
+    const char *metrics_urls;
+    const char *write_out;
+    struct connection_options connection;
+};
+
 static int diagnose_and_print(struct doctor_cluster *cluster,
-                              const struct options *options)
+                              const struct doctor_options *options)
 {
     static const int codes[] = {[DOCTOR_OK] = EXIT_OK,
                                 [DOCTOR_INCOMPLETE] = EXIT_FAILED,
@@ -28,12 +35,12 @@ static int diagnose_and_print(struct doctor_cluster *cluster,
     return codes[worst];
 }
 
-static int examine_directory(const struct options *options,
+static int examine_directory(const struct doctor_options *options,
                              struct doctor_cluster *cluster)
 {
     struct errmsg msg = {""};
 
-    if (doctor_collect_directory(options, cluster, &msg) < 0)
+    if (doctor_collect_directory(&options->dirs, cluster, &msg) < 0)
         return tool_fail(&msg);
     return diagnose_and_print(cluster, options);
 }
@@ -66,14 +73,16 @@ static int explain_failure(const struct tool_connection *connection,
 }
 
 /* If no member can be examined but that of this host is stopped, that is the diagnosis. */
-static int examine_cluster(const struct options *options,
+static int examine_cluster(const struct doctor_options *options,
+                           const struct member_settings *member,
                            struct tool_connection *connection,
                            struct doctor_cluster *cluster)
 {
     struct errmsg msg = {""};
-    int code = tool_connection_find_host(connection, options);
+    int code =
+        tool_connection_find_host(connection, &options->connection, member);
     const char *dir = code == EXIT_OK ? doctor_host_dir(connection) : NULL;
-    bool is_pinned = tool_is_from_flag(options->endpoints, "ETCDCTL_ENDPOINTS");
+    bool is_pinned = flag_is_given(options->connection.endpoints);
     const char *others = "";
     int err;
 
@@ -90,9 +99,10 @@ static int examine_cluster(const struct options *options,
     }
     if (err < 0)
         cluster->member_count = 0;
-    doctor_collect_client(connection, options, cluster);
+    doctor_collect_client(connection, &options->connection, cluster);
     if (dir != NULL)
-        doctor_collect_host(connection, dir, options->member_access.endpoint,
+        doctor_collect_host(connection, dir,
+                            options->connection.member_access.endpoint,
                             cluster);
     if (err < 0 && cluster->member_count > 0)
         cluster->members[0].error = doctor_text_of(
@@ -104,14 +114,14 @@ static int examine_cluster(const struct options *options,
 
 /* With --endpoints, the doctor may examine a cluster that runs elsewhere. The advice is
  * conditional, so it does no harm then. */
-static bool runs_in_container(const struct options *options)
+static bool runs_in_container(const struct member_settings *member)
 {
-    return options->member != NULL &&
-           options->member->platform == MEMBER_IN_CONTAINER;
+    return member != NULL && member->platform == MEMBER_IN_CONTAINER;
 }
 
-int doctor_run(const struct options *options)
+static int doctor_run(const struct invocation *call)
 {
+    const struct doctor_options *options = call->options;
     struct tool_connection connection = {0};
     struct doctor_cluster *cluster;
     int code;
@@ -119,12 +129,39 @@ int doctor_run(const struct options *options)
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
     cluster = mem_zalloc(sizeof(*cluster));
-    cluster->in_container = runs_in_container(options);
-    code = options->data_dir != NULL || options->wal_dir != NULL
+    cluster->in_container = runs_in_container(call->member);
+    code = options->dirs.data_dir != NULL || options->dirs.wal_dir != NULL
                ? examine_directory(options, cluster)
-               : examine_cluster(options, &connection, cluster);
+               : examine_cluster(options, call->member, &connection, cluster);
     tool_connection_advise(&connection, code);
     tool_connection_close(&connection);
     free(cluster);
     return code;
 }
+
+static const struct flag doctor_flags[] = {
+    DATA_DIR_FLAGS(doctor_options, dirs),
+    {"metrics-urls", FLAG_IN(doctor_options, metrics_urls), "URL,...", NULL,
+     "Where the members serve /metrics, if their client URLs do not."},
+    REPORT_FORMAT_FLAG(doctor_options, write_out),
+    OWN_MEMBER_FLAG(doctor_options, connection),
+    CONNECTION_FLAGS(doctor_options, connection),
+    FLAGS_END,
+};
+
+static const char doctor_help[] =
+    "Examines every member of a chorad or etcd cluster, or with --data-dir a\n"
+    "stopped member. It changes nothing. With authentication, the user needs\n"
+    "the root role. Exit status: 0 no problems, 1 a check could not run,\n"
+    "3 warnings, 4 critical problems.";
+
+const struct command doctor_command = {
+    .name = "doctor",
+    .args = "",
+    .brief =
+        "diagnose a running cluster or a data directory, and suggest remedies",
+    .help = doctor_help,
+    .flags = doctor_flags,
+    .options_size = sizeof(struct doctor_options),
+    .run = doctor_run,
+};

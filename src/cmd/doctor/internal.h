@@ -46,11 +46,11 @@ void doctor_print(const struct json_object *report);
 /* Adds the facts about the client's own settings, after those of the cluster. Their texts
  * belong to the connection. */
 void doctor_collect_client(struct tool_connection *connection,
-                           const struct options *options,
+                           const struct connection_options *options,
                            struct doctor_cluster *cluster);
 
-/* Reads the data directory that the options name. */
-int doctor_collect_directory(const struct options *options,
+/* Reads a stopped member's directories. */
+int doctor_collect_directory(const struct data_dirs *dirs,
                              struct doctor_cluster *cluster,
                              struct errmsg *msg);
 

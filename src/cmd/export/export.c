@@ -20,9 +20,15 @@
 
 #define BUFFER_BYTES ((size_t)1 << 20)
 
+struct export_options {
+    struct data_dirs dirs;
+    const char *to;
+    bool progress;
+};
+
 struct export
 {
-    const struct options *options;
+    const struct export_options *options;
     struct place place;
     struct wal_contents log;
     struct progress_meter meter;
@@ -252,11 +258,12 @@ static int export_all(struct export *e)
     return err;
 }
 
-int export_run(const struct options *options)
+static int export_run(const struct invocation *call)
 {
+    const struct export_options *options = call->options;
     struct errmsg msg = {""};
     struct export e = {.options = options, .msg = &msg};
-    int err = place_open_existing(&e.place, options, &msg);
+    int err = place_open_existing(&e.place, &options->dirs, &msg);
 
     if (err == 0 && (options->to == NULL || options->to[0] == '\0'))
         err = err_set(&msg, ERR_INVALID, "--to is required");
@@ -277,3 +284,27 @@ int export_run(const struct options *options)
     place_close(&e.place);
     return err == 0 ? EXIT_OK : tool_fail(&msg);
 }
+
+static const struct flag export_flags[] = {
+    DATA_DIR_FLAGS(export_options, dirs),
+    {"to", FLAG_IN(export_options, to), "DIR", NULL,
+     "The destination directory. It must be new or empty."},
+    PROGRESS_FLAG(export_options, progress),
+    FLAGS_END,
+};
+
+static const char export_help[] =
+    "Exports the keys with all revisions, leases, users, roles, alarms,\n"
+    "members, IDs and the Raft term. The source directory is not changed.\n"
+    "Never run both copies of the member.";
+
+const struct command export_command = {
+    .name = "export",
+    .args = "",
+    .brief =
+        "write a data directory from which etcd 3.7 can run as this member",
+    .help = export_help,
+    .flags = export_flags,
+    .options_size = sizeof(struct export_options),
+    .run = export_run,
+};

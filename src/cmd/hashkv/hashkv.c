@@ -13,6 +13,13 @@
 #include <string.h>
 #include <unistd.h>
 
+struct hashkv_options {
+    const char *path; /* the argument */
+    uint64_t rev;
+    const char *write_out;
+    bool progress;
+};
+
 /* `snap_dir` is the member/snap of the original store, or NULL. */
 static int hash_opened_store(struct store *store, const char *snap_dir,
                              int64_t rev, struct mvcc_hash *out,
@@ -44,15 +51,13 @@ static int hash_opened_store(struct store *store, const char *snap_dir,
 
 /* Hashes a data directory, which is given as the argument, not as
  * --data-dir. */
-static int hash_dir(const struct options *options, struct mvcc_hash *out,
+static int hash_dir(const struct hashkv_options *options, struct mvcc_hash *out,
                     struct errmsg *msg)
 {
-    struct options at = *options;
+    const struct data_dirs at = {.data_dir = options->path};
     struct place place;
-    int err;
+    int err = place_open_existing(&place, &at, msg);
 
-    at.data_dir = options->args[0];
-    err = place_open_existing(&place, &at, msg);
     if (err == 0)
         err = hash_opened_store(place.store,
                                 data_path(at.data_dir, DATA_SNAP).text,
@@ -62,8 +67,8 @@ static int hash_dir(const struct options *options, struct mvcc_hash *out,
 }
 
 static int hash_built(const char *dir, const char *snap_dir,
-                      const struct options *options, struct mvcc_hash *out,
-                      struct errmsg *msg)
+                      const struct hashkv_options *options,
+                      struct mvcc_hash *out, struct errmsg *msg)
 {
     /* The store is temporary, so it needs no syncs. */
     struct store_config config = {.dir = dir, .no_sync = true};
@@ -77,13 +82,13 @@ static int hash_built(const char *dir, const char *snap_dir,
     return err;
 }
 
-static int hash_file(const struct options *options, const char *dir,
+static int hash_file(const struct hashkv_options *options, const char *dir,
                      struct mvcc_hash *out, struct errmsg *msg)
 {
     struct progress_meter meter;
     struct snapshot_info info;
     struct bbolt_file image;
-    int err = bbolt_file_open(&image, options->args[0], msg);
+    int err = bbolt_file_open(&image, options->path, msg);
 
     if (err == 0) {
         struct snapshot_build build = {image.file, dir, tool_report, &meter};
@@ -96,11 +101,11 @@ static int hash_file(const struct options *options, const char *dir,
     return err < 0 ? err : hash_built(dir, NULL, options, out, msg);
 }
 
-static int hash_database(const struct options *options, const char *dir,
+static int hash_database(const struct hashkv_options *options, const char *dir,
                          struct mvcc_hash *out, struct errmsg *msg)
 {
     struct database db;
-    int err = database_open(&db, options->args[0], msg);
+    int err = database_open(&db, options->path, msg);
 
     if (err == 0)
         err = database_copy(&db, dir, options->progress, msg);
@@ -112,14 +117,14 @@ static int hash_database(const struct options *options, const char *dir,
 
 /* Builds a temporary store in $TMPDIR or /tmp, because the source may be on a read-only
  * disk. */
-static int hash_copy(const struct options *options, struct mvcc_hash *out,
-                     struct errmsg *msg)
+static int hash_copy(const struct hashkv_options *options,
+                     struct mvcc_hash *out, struct errmsg *msg)
 {
     char *dir = NULL;
     int err = tool_make_temp_dir("hashkv", &dir, msg);
 
     if (err == 0) {
-        err = database_is_meant(options->args[0])
+        err = database_is_meant(options->path)
                   ? hash_database(options, dir, out, msg)
                   : hash_file(options, dir, out, msg);
         (void)file_remove_tree(dir, NULL);
@@ -146,20 +151,46 @@ static int print_hash(const struct mvcc_hash *hash, const char *format)
     return print_fields(format, fields, sizeof(fields) / sizeof(fields[0]));
 }
 
-int hashkv_run(const struct options *options)
+static int hashkv_run(const struct invocation *call)
 {
+    struct hashkv_options *options = call->options;
     struct errmsg msg = {""};
     struct mvcc_hash hash = {0};
     int err;
 
+    options->path = call->args[0];
     if (!print_knows(options->write_out))
         return EXIT_BAD_USAGE;
     if (options->rev > INT64_MAX)
         err = err_set(&msg, ERR_INVALID, "--rev is too large");
-    else if (access(data_path(options->args[0], DATA_STORE_FILE).text, W_OK) ==
-             0)
+    else if (access(data_path(options->path, DATA_STORE_FILE).text, W_OK) == 0)
         err = hash_dir(options, &hash, &msg);
     else
         err = hash_copy(options, &hash, &msg);
     return err == 0 ? print_hash(&hash, options->write_out) : tool_fail(&msg);
 }
+
+static const struct flag hashkv_flags[] = {
+    ETCDUTL_TIMEOUT_FLAG,
+    {"rev", FLAG_IN(hashkv_options, rev), "N", NULL,
+     "Highest revision to hash. The default is the latest."},
+    FIELDS_FORMAT_FLAG(hashkv_options, write_out),
+    PROGRESS_FLAG(hashkv_options, progress),
+    FLAGS_END,
+};
+
+static const char hashkv_help[] =
+    "For a data directory, only the store is hashed. Writes that are\n"
+    "still only in the WAL are not included.";
+
+const struct command hashkv_command = {
+    .name = "hashkv",
+    .args = "<file or data directory>",
+    .min_args = 1,
+    .max_args = 1,
+    .brief = "print the hash of all keys and revisions, as the HashKV RPC does",
+    .help = hashkv_help,
+    .flags = hashkv_flags,
+    .options_size = sizeof(struct hashkv_options),
+    .run = hashkv_run,
+};

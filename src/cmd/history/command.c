@@ -12,8 +12,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct history_command {
-    struct options options; /* in which --user is only a login */
+struct history_options {
+    const char *key; /* the argument, or NULL */
+    const char *prefix;
+    const char *by;
+    const char *since;
+    uint64_t until_revision;
+    uint64_t limit;
+    const char *write_out;
+    struct connection_options connection;
+};
+
+struct history_search {
+    const struct history_options *options; /* in which --user is only a login */
     Chorad__AuditQuery query;
     struct bytes prefix;
     struct buf range_end;
@@ -29,43 +40,43 @@ static bool is_host_identity(const char *user)
 
 /* As in every command, --user with a password is the login. Without one it is a condition,
  * and the login comes from ETCDCTL_USER or a certificate. */
-static void take_user_condition(struct options *options)
+static void take_user_condition(struct connection_options *options,
+                                const char **by)
 {
     const char *login = getenv("ETCDCTL_USER");
 
-    if (options->by != NULL ||
-        !tool_is_from_flag(options->user, "ETCDCTL_USER") ||
-        (strchr(options->user, ':') != NULL &&
-         !is_host_identity(options->user)) ||
-        tool_is_from_flag(options->password, "ETCDCTL_PASSWORD") ||
-        (options->password != NULL && login == NULL))
+    if (*by != NULL || !flag_is_given(options->user) ||
+        (strchr(options->user.text, ':') != NULL &&
+         !is_host_identity(options->user.text)) ||
+        flag_is_given(options->password) ||
+        (options->password.text != NULL && login == NULL))
         return;
-    options->by = options->user;
-    options->user = login;
+    *by = options->user.text;
+    options->user = (struct flag_text){login, FLAG_FROM_VARIABLE};
 }
 
-static int read_history_query(struct history_command *c, struct errmsg *msg)
+static int read_history_query(struct history_search *c, struct errmsg *msg)
 {
-    const struct options *options = &c->options;
+    const struct history_options *options = c->options;
     Chorad__AuditQuery *query = &c->query;
 
-    if (options->n_args > 0 && options->prefix != NULL)
+    if (options->key != NULL && options->prefix != NULL)
         return err_set(msg, ERR_INVALID,
                        "pass either a key or --prefix PREFIX, not both");
-    if (options->n_args == 0 && options->prefix == NULL &&
+    if (options->key == NULL && options->prefix == NULL &&
         options->by == NULL && options->since == NULL)
         return err_set(msg, ERR_INVALID,
                        "pass a key, --prefix, --since, or a user with --by");
-    if ((options->n_args > 0 && options->args[0][0] == '\0') ||
+    if ((options->key != NULL && options->key[0] == '\0') ||
         (options->by != NULL && options->by[0] == '\0'))
         return err_set(msg, ERR_INVALID,
                        "the key or the user is empty; for all keys, pass "
                        "--prefix ''");
-    if (options->last > AUDIT_LIMIT_MAX || options->until_revision > INT64_MAX)
+    if (options->limit > AUDIT_LIMIT_MAX || options->until_revision > INT64_MAX)
         return err_set(msg, ERR_INVALID,
                        "--limit must be at most 1000, and --until-revision a "
                        "revision; use it to see older changes");
-    c->prefix = bytes_of_string(options->n_args > 0       ? options->args[0]
+    c->prefix = bytes_of_string(options->key != NULL      ? options->key
                                 : options->prefix != NULL ? options->prefix
                                                           : "");
     query->key = audit_binary(c->prefix);
@@ -79,7 +90,7 @@ static int read_history_query(struct history_command *c, struct errmsg *msg)
     if (options->by != NULL)
         query->user = audit_binary(bytes_of_string(options->by));
     query->until_revision = (int64_t)options->until_revision;
-    query->limit = (uint32_t)options->last;
+    query->limit = (uint32_t)options->limit;
     if (options->since != NULL &&
         backup_time_parse(options->since, clock_wall_ns() / NS_PER_MS,
                           &query->since, msg) < 0)
@@ -88,32 +99,32 @@ static int read_history_query(struct history_command *c, struct errmsg *msg)
 }
 
 static void put_connection_flag(struct buf *out, const char *flag,
-                                const char *value, const char *variable)
+                                struct flag_text value)
 {
-    if (!tool_is_from_flag(value, variable))
+    if (!flag_is_given(value) || value.text == NULL)
         return;
     buf_printf(out, " --%s ", flag);
-    quote_shell_word(out, bytes_of_string(value));
+    quote_shell_word(out, bytes_of_string(value.text));
 }
 
 /* The variables still apply to the next command. A password is never repeated. */
-static void put_connection_flags(struct buf *out, const struct options *options,
+static void put_connection_flags(struct buf *out,
+                                 const struct connection_options *options,
                                  const struct tool_connection *connection)
 {
-    if (options->cluster.dir != NULL) {
+    if (options->dir != NULL) {
         buf_printf(out, " --dir ");
-        quote_shell_word(out, bytes_of_string(options->cluster.dir));
+        quote_shell_word(out, bytes_of_string(options->dir));
     }
-    put_connection_flag(out, "endpoints", options->endpoints,
-                        "ETCDCTL_ENDPOINTS");
-    put_connection_flag(out, "cacert", options->cacert, "ETCDCTL_CACERT");
-    put_connection_flag(out, "cert", options->cert, "ETCDCTL_CERT");
-    put_connection_flag(out, "key", options->key, "ETCDCTL_KEY");
+    put_connection_flag(out, "endpoints", options->endpoints);
+    put_connection_flag(out, "cacert", options->cacert);
+    put_connection_flag(out, "cert", options->cert);
+    put_connection_flag(out, "key", options->key);
     if (options->insecure_skip_tls_verify)
         buf_printf(out, " --insecure-skip-tls-verify");
-    if (tool_is_from_flag(options->user, "ETCDCTL_USER"))
-        put_connection_flag(out, "user", connection->config.user,
-                            "ETCDCTL_USER");
+    put_connection_flag(
+        out, "user",
+        (struct flag_text){connection->config.user, options->user.origin});
 }
 
 static int ask_history(struct admin *admin, const Chorad__AuditQuery *query,
@@ -139,7 +150,7 @@ static int ask_history(struct admin *admin, const Chorad__AuditQuery *query,
     return err;
 }
 
-static int print_history(const struct history_command *c,
+static int print_history(const struct history_search *c,
                          const struct tool_connection *connection,
                          struct errmsg *msg)
 {
@@ -150,11 +161,10 @@ static int print_history(const struct history_command *c,
     int err = ask_history(admin, &c->query, &report.found, msg);
 
     if (err == 0) {
-        put_connection_flags(&flags, &c->options, connection);
-        report.needs_password =
-            tool_is_from_flag(c->options.user, "ETCDCTL_USER");
+        put_connection_flags(&flags, &c->options->connection, connection);
+        report.needs_password = flag_is_given(c->options->connection.user);
         report.connection_flags = bytes_of(flags.data, flags.len);
-        if (strcmp(c->options.write_out, "json") == 0)
+        if (strcmp(c->options->write_out, "json") == 0)
             history_print_json(&out, &report);
         else
             history_print_table(&out, &report);
@@ -168,10 +178,11 @@ static int print_history(const struct history_command *c,
     return err < 0 ? err_wrap(msg, err, "cannot show the history") : 0;
 }
 
-int history_command_run(const struct options *options)
+static int history_run(const struct invocation *call)
 {
-    struct history_command c = {.options = *options,
-                                .query = CHORAD__AUDIT_QUERY__INIT};
+    struct history_options *options = call->options;
+    struct history_search c = {.options = options,
+                               .query = CHORAD__AUDIT_QUERY__INIT};
     struct tool_connection connection;
     struct errmsg msg = {""};
     int code;
@@ -179,12 +190,13 @@ int history_command_run(const struct options *options)
     if (strcmp(options->write_out, "table") != 0 &&
         !print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    take_user_condition(&c.options);
+    options->key = call->n_args > 0 ? call->args[0] : NULL;
+    take_user_condition(&options->connection, &options->by);
     if (read_history_query(&c, &msg) < 0) {
         buf_close(&c.range_end);
         return tool_misuse(msg.text);
     }
-    code = tool_connection_find(&connection, &c.options);
+    code = tool_connection_find(&connection, &options->connection);
     if (code == EXIT_OK && print_history(&c, &connection, &msg) < 0)
         code = tool_fail(&msg);
     tool_connection_advise(&connection, code);
@@ -192,3 +204,41 @@ int history_command_run(const struct options *options)
     buf_close(&c.range_end);
     return code;
 }
+
+static const struct flag history_flags[] = {
+    {"prefix", FLAG_IN(history_options, prefix), "PREFIX", NULL,
+     "Show the keys with this prefix. An empty prefix selects all keys."},
+    {"by", FLAG_IN(history_options, by), "NAME", NULL,
+     "Show the requests of this user. So does --user without a password."},
+    {"since", FLAG_IN(history_options, since), "TIME", NULL,
+     "Show the changes since a time, as 2026-01-31T12:00, or an age, as 15m."},
+    {"until-revision", FLAG_IN(history_options, until_revision), "N", NULL,
+     "Show the changes up to this revision.", .is_positive = true},
+    {"limit", FLAG_IN(history_options, limit), "N", "100",
+     "Show the newest N puts, N deletes, and so on. At most 1000.",
+     .is_positive = true},
+    REPORT_FORMAT_FLAG(history_options, write_out),
+    OWN_MEMBER_FLAG(history_options, connection),
+    CONNECTION_FLAGS(history_options, connection),
+    FLAGS_END,
+};
+
+static const char history_help[] =
+    "Searches the audit logs of all members (--audit-log), and the revisions\n"
+    "in the store. With only --since or --by, it also shows administration\n"
+    "and refused logins. It names the members and the periods whose records\n"
+    "are missing, and ends with the command that reverts the last delete.\n"
+    "With authentication, the user needs the root role. Log in with\n"
+    "--user NAME:PASSWORD, ETCDCTL_USER or a certificate. Unlike in other\n"
+    "commands, --user without a password does not prompt: it acts as --by.";
+
+const struct command history_command = {
+    .name = "history",
+    .args = "[<key>]",
+    .max_args = 1,
+    .brief = "show who has changed a key of a running cluster, and when",
+    .help = history_help,
+    .flags = history_flags,
+    .options_size = sizeof(struct history_options),
+    .run = history_run,
+};

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-int place_name(struct place *place, const struct options *options,
+int place_name(struct place *place, const struct data_dirs *dirs,
                struct errmsg *msg)
 {
     bool is_etcd;
@@ -17,33 +17,33 @@ int place_name(struct place *place, const struct options *options,
     int err;
 
     *place = (struct place){0};
-    if (options->data_dir == NULL || options->data_dir[0] == '\0')
+    if (dirs->data_dir == NULL || dirs->data_dir[0] == '\0')
         return err_set(msg, ERR_INVALID, "--data-dir is required");
-    place->data_dir = mem_strdup(options->data_dir);
-    place->kv_dir = mem_strdup(data_path(options->data_dir, DATA_STORE).text);
+    place->data_dir = mem_strdup(dirs->data_dir);
+    place->kv_dir = mem_strdup(data_path(dirs->data_dir, DATA_STORE).text);
     place->wal_dir =
-        mem_strdup(data_wal_path(options->data_dir, options->wal_dir).text);
-    err = data_layout_check(options->data_dir, options->wal_dir, msg);
+        mem_strdup(data_wal_path(dirs->data_dir, dirs->wal_dir).text);
+    err = data_layout_check(dirs->data_dir, dirs->wal_dir, msg);
     /* Only a chorad data directory has a store. */
     if (err < 0 ||
         (data_store_exists(place->kv_dir, &has_store, NULL) == 0 && has_store))
         return err;
-    if (store_is_file(options->data_dir) ||
-        file_exists(data_path(options->data_dir, "data.mdb").text) ||
-        file_exists(data_path(options->data_dir, "kv/data.mdb").text))
+    if (store_is_file(dirs->data_dir) ||
+        file_exists(data_path(dirs->data_dir, "data.mdb").text) ||
+        file_exists(data_path(dirs->data_dir, "kv/data.mdb").text))
         return err_set(msg, ERR_NOTFOUND,
                        "%s is only a part of a data directory; pass the "
                        "directory that contains member/. `chorad hashkv` "
                        "verifies a database by itself, and `chorad snapshot "
                        "restore --skip-hash-check` restores it",
-                       options->data_dir);
-    is_etcd = file_exists(data_path(options->data_dir, DATA_ETCD_DB).text);
+                       dirs->data_dir);
+    is_etcd = file_exists(data_path(dirs->data_dir, DATA_ETCD_DB).text);
     err = err_set(msg, ERR_NOTFOUND,
                   is_etcd ? "%s is an etcd data directory; start chorad on it "
                             "once to import it"
                           : "no member data in %s; check the path",
-                  options->data_dir);
-    return data_old_mention(options->data_dir, err, msg);
+                  dirs->data_dir);
+    return data_old_mention(dirs->data_dir, err, msg);
 }
 
 static int member_runs(const struct place *place, struct errmsg *msg)
@@ -54,11 +54,11 @@ static int member_runs(const struct place *place, struct errmsg *msg)
         place->data_dir);
 }
 
-int place_open(struct place *place, const struct options *options,
+int place_open(struct place *place, const struct data_dirs *dirs,
                struct errmsg *msg)
 {
     struct store_config config = {0};
-    int err = place_name(place, options, msg);
+    int err = place_name(place, dirs, msg);
 
     if (err < 0)
         return err;

@@ -3,10 +3,10 @@
 
 #include "chorad/cluster.h"
 
-int place_open_existing(struct place *place, const struct options *options,
+int place_open_existing(struct place *place, const struct data_dirs *dirs,
                         struct errmsg *msg)
 {
-    int err = place_name(place, options, msg);
+    int err = place_name(place, dirs, msg);
 
     if (err < 0)
         return err;
@@ -16,7 +16,7 @@ int place_open_existing(struct place *place, const struct options *options,
                        "which rebuilds or repairs its database if it can",
                        place->kv_dir);
     place_close(place);
-    return place_open(place, options, msg);
+    return place_open(place, dirs, msg);
 }
 
 struct continuity place_continuity(const struct place *place, uint64_t revision,

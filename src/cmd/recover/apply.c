@@ -11,6 +11,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+struct apply_options {
+    const char *plan_path; /* the argument, or NULL */
+    struct inspect_options inspect;
+    bool confirm;
+    struct bump_options bump;
+};
+
 static int read_plan_file(const char *path, struct recovery_plan *plan,
                           struct errmsg *msg)
 {
@@ -107,10 +114,10 @@ static int leave_plan(const char *data_dir, const struct recovery_plan *plan,
     return err;
 }
 
-static int confirm_plan(const struct options *options,
+static int confirm_plan(const struct apply_options *options,
                         const struct recovery_plan *plan, struct errmsg *msg)
 {
-    const char *dir = options->data_dir;
+    const char *dir = options->inspect.dirs.data_dir;
     struct data_path pending = data_path(dir, DATA_RECOVERY_PENDING);
     int err = options->confirm ? leave_plan(dir, plan, msg) : 0;
 
@@ -126,19 +133,19 @@ static int confirm_plan(const struct options *options,
 }
 
 /* The directory stays locked from its inspection until the plan is in it. */
-static int apply_plan(const struct options *options, const uint64_t *bump,
+static int apply_plan(const struct apply_options *options, const uint64_t *bump,
                       struct recovery_plan *plan, struct check *check,
                       struct errmsg *msg)
 {
-    bool has_file = options->n_args > 0;
+    bool has_file = options->plan_path != NULL;
     struct recovery_report found = {0};
-    int err = has_file ? read_plan_file(options->args[0], plan, msg) : 0;
+    int err = has_file ? read_plan_file(options->plan_path, plan, msg) : 0;
 
     if (err == 0)
-        err = recover_inspect(check, options, &found, msg);
+        err = recover_inspect(check, &options->inspect, &found, msg);
     if (err == 0 && has_file)
         err = check_plan_fits(&plan->reports[plan->chosen], &found,
-                              options->data_dir, msg);
+                              options->inspect.dirs.data_dir, msg);
     if (err < 0)
         return err;
     if (!has_file)
@@ -150,24 +157,26 @@ static int apply_plan(const struct options *options, const uint64_t *bump,
     if (err < 0)
         return err;
     if (bump == NULL && (plan->new_revision == 0 || plan->count == 1))
-        keep_pending_revision(options->data_dir, plan);
+        keep_pending_revision(options->inspect.dirs.data_dir, plan);
     recover_print_outcome(stdout, plan);
     recover_print_revision(stdout, plan);
     recover_print_others(stdout, plan);
     return confirm_plan(options, plan, msg);
 }
 
-int recover_apply_run(const struct options *options)
+static int recover_apply_run(const struct invocation *call)
 {
-    bool has_bump = options->backup.bump_revision != NULL;
+    struct apply_options *options = call->options;
+    bool has_bump = options->bump.revision != NULL;
     struct recovery_plan *plan;
     struct errmsg msg = {""};
     struct check check = {0};
     uint64_t bump;
-    int err = flags_read_bump(options, &bump, &msg);
+    int err = flags_read_bump(&options->bump, &bump, &msg);
 
     if (err < 0)
         return tool_misuse(msg.text);
+    options->plan_path = call->n_args > 0 ? call->args[0] : NULL;
     plan = mem_zalloc(sizeof(*plan));
     err = apply_plan(options, has_bump ? &bump : NULL, plan, &check, &msg);
     check_close(&check);
@@ -175,3 +184,35 @@ int recover_apply_run(const struct options *options)
     (void)fflush(stdout);
     return err == 0 ? EXIT_OK : tool_fail(&msg);
 }
+
+static const struct flag recover_apply_flags[] = {
+    INSPECT_FLAGS(apply_options, inspect),
+    {"confirm", FLAG_IN(apply_options, confirm), NULL, NULL,
+     "Apply the plan. Without this flag, the command is a dry run."},
+    {"bump-revision", FLAG_IN(apply_options, bump.revision), "N", NULL,
+     "Increase the revision by at least N. 0 keeps it, and the old revisions.\n"
+     "By default, it rises by at least 10^9 if writes may be lost."},
+    MARK_COMPACTED_FLAG(apply_options, bump),
+    FLAGS_END,
+};
+
+static const char recover_apply_help[] =
+    "Run it on the stopped member that the plan chose. If only one member\n"
+    "survives, omit the plan. Without --confirm, it only shows what it\n"
+    "would keep and what may be lost. With --confirm, the member's next\n"
+    "startup removes all other members and starts a new timeline, once.\n"
+    "If writes may be lost, it also increases the revision and compacts all\n"
+    "earlier ones, which cancels old watches.\n"
+    "It refuses a directory that has changed since it was inspected.";
+
+const struct command recover_apply_command = {
+    .name = "recover apply",
+    .args = "[<plan>]",
+    .max_args = 1,
+    .brief =
+        "rebuild the cluster from the chosen member, or from the only survivor",
+    .help = recover_apply_help,
+    .flags = recover_apply_flags,
+    .options_size = sizeof(struct apply_options),
+    .run = recover_apply_run,
+};

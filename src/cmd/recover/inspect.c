@@ -146,7 +146,7 @@ static void inspect_identity(struct check *c, struct recovery_report *report)
                        "again to discard those writes");
 }
 
-int recover_inspect(struct check *c, const struct options *options,
+int recover_inspect(struct check *c, const struct inspect_options *options,
                     struct recovery_report *report, struct errmsg *msg)
 {
     bool has_wal = false;
@@ -155,7 +155,7 @@ int recover_inspect(struct check *c, const struct options *options,
     *c = (struct check){.progress = options->progress,
                         .quiet = true,
                         .accepts_lost_store = true};
-    err = check_directory(c, options, msg);
+    err = check_directory(c, &options->dirs, msg);
     if (err == 0)
         err = wal_exists(c->place.wal_dir, &has_wal, msg);
     if (err < 0)
@@ -199,8 +199,9 @@ int recover_write_result(struct buf *text, struct errmsg *msg)
     return err < 0 ? err_wrap(msg, err, "writing to standard output") : 0;
 }
 
-int recover_inspect_run(const struct options *options)
+static int recover_inspect_run(const struct invocation *call)
 {
+    const struct inspect_options *options = call->options;
     struct recovery_report report = {0};
     struct errmsg msg = {""};
     struct buf text = {0};
@@ -219,3 +220,26 @@ int recover_inspect_run(const struct options *options)
                   report.problem);
     return EXIT_DAMAGED;
 }
+
+const struct flag inspect_flags[] = {
+    DATA_DIR_FLAGS(inspect_options, dirs),
+    PROGRESS_FLAG(inspect_options, progress),
+    FLAGS_END,
+};
+
+static const char recover_inspect_help[] =
+    "Run it on every surviving member, and keep them stopped afterwards:\n"
+    "  chorad recover inspect --data-dir DIR > m1.json\n"
+    "It verifies the store and the WAL. The report contains no keys or\n"
+    "values. Exit status: 0 the member can be recovered, 1 no report was\n"
+    "written, 3 the report describes a problem.";
+
+const struct command recover_inspect_command = {
+    .name = "recover inspect",
+    .args = "",
+    .brief = "after a lost quorum, write a report on a stopped member's data",
+    .help = recover_inspect_help,
+    .flags = inspect_flags,
+    .options_size = sizeof(struct inspect_options),
+    .run = recover_inspect_run,
+};

@@ -9,10 +9,19 @@
 
 /* ---- inspect.c ---- */
 
+struct inspect_options {
+    struct data_dirs dirs;
+    bool progress;
+};
+
+extern const struct flag inspect_flags[];
+#define INSPECT_FLAGS(options, field)                                          \
+    FLAGS_SHARED(inspect_flags, struct inspect_options, options, field)
+
 /* Checks the directory and describes it. Damage is not an error: it is reported in
  * report->problem. A sound directory stays locked until check_close, which the caller
  * calls in any case. */
-int recover_inspect(struct check *check, const struct options *options,
+int recover_inspect(struct check *check, const struct inspect_options *options,
                     struct recovery_report *report, struct errmsg *msg);
 
 /* Writes a report or plan to standard output, and frees `text`. */

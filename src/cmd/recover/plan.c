@@ -3,6 +3,7 @@
 
 #include "chorad/base/file.h"
 
+#include <limits.h>
 #include <stdlib.h>
 
 /* A report that is given twice counts once. */
@@ -26,18 +27,18 @@ static int add_report_file(struct recovery_plan *plan, const char *path,
     return 0;
 }
 
-static int make_plan(const struct options *options, struct recovery_plan *plan,
+static int make_plan(const struct invocation *call, struct recovery_plan *plan,
                      struct errmsg *msg)
 {
     struct buf text = {0};
     int err = 0;
 
-    if (options->n_args > RECOVERY_MEMBERS_MAX)
+    if (call->n_args > RECOVERY_MEMBERS_MAX)
         return err_set(msg, ERR_TOOBIG,
                        "more than %d reports; pass one for each member",
                        RECOVERY_MEMBERS_MAX);
-    for (int i = 0; i < options->n_args && err == 0; i++)
-        err = add_report_file(plan, options->args[i], msg);
+    for (int i = 0; i < call->n_args && err == 0; i++)
+        err = add_report_file(plan, call->args[i], msg);
     if (err < 0)
         return err;
     recover_print_reports(stderr, plan);
@@ -52,12 +53,28 @@ static int make_plan(const struct options *options, struct recovery_plan *plan,
     return recover_write_result(&text, msg);
 }
 
-int recover_plan_run(const struct options *options)
+static int recover_plan_run(const struct invocation *call)
 {
     struct recovery_plan *plan = mem_zalloc(sizeof(*plan));
     struct errmsg msg = {""};
-    int err = make_plan(options, plan, &msg);
+    int err = make_plan(call, plan, &msg);
 
     free(plan);
     return err == 0 ? EXIT_OK : tool_fail(&msg);
 }
+
+static const char recover_plan_help[] =
+    "Run it on any machine:\n"
+    "  chorad recover plan m1.json m2.json > plan.json\n"
+    "Among sound logs of one timeline, it chooses by last term and then by\n"
+    "last index. The explanation goes to standard error.";
+
+const struct command recover_plan_command = {
+    .name = "recover plan",
+    .args = "<report>...",
+    .min_args = 1,
+    .max_args = INT_MAX,
+    .brief = "choose the best log among the reports and state what may be lost",
+    .help = recover_plan_help,
+    .run = recover_plan_run,
+};

@@ -60,7 +60,7 @@ void replaced_read_identity(const char *data_dir, const char *wal_dir,
 
 uint64_t replaced_read_revision(const char *data_dir)
 {
-    const struct options at = {.data_dir = data_dir};
+    const struct data_dirs at = {.data_dir = data_dir};
     struct errmsg ignored = {""};
     struct place place;
     int64_t revision = 0;
@@ -77,7 +77,7 @@ uint64_t replaced_read_revision(const char *data_dir)
 
 void replaced_read_access(const char *data_dir, struct restore_later *later)
 {
-    const struct options at = {.data_dir = data_dir};
+    const struct data_dirs at = {.data_dir = data_dir};
     struct errmsg ignored = {""};
     struct place place;
     struct auth *auth;
@@ -95,7 +95,7 @@ void replaced_read_access(const char *data_dir, struct restore_later *later)
 
 void replaced_read_members(const char *data_dir, struct cluster_list *out)
 {
-    const struct options at = {.data_dir = data_dir};
+    const struct data_dirs at = {.data_dir = data_dir};
     struct errmsg ignored = {""};
     struct place place;
 

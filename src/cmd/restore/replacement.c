@@ -41,7 +41,7 @@ static void warn_if_recent(const struct backup_history *history)
 static uint64_t read_own_location(struct replacement *r,
                                   struct restore_edits *edits)
 {
-    struct backup_options own = r->options->backup;
+    struct backup_options own = *r->backup;
     struct backup_location location;
     const struct backup_history *current;
     struct errmsg msg = {""};
@@ -128,7 +128,7 @@ static int choose_revision_and_parent(const struct build *b,
     r->revision = r->old_revision;
     if (r->old_history != 0)
         edits->parent = r->old_history;
-    if (location_is_given(&r->options->backup) && !b->is_unreachable)
+    if (location_is_given(r->backup) && !b->is_unreachable)
         raised = read_own_location(r, edits);
     /* The only member of a cluster uploads entries until it is stopped, which
      * happens later. INT64_MAX marks those entries as replaced too. */
@@ -201,7 +201,7 @@ static int install_replacement(void *arg, struct errmsg *msg)
 int replacement_build(struct replacement *r, struct restore_request request,
                       const struct backup_target *target, struct errmsg *msg)
 {
-    struct build b = {r, request.hook, r->options->backup};
+    struct build b = {r, request.hook, *r->backup};
     const struct restore_hook hook = {edit_replacement, install_replacement, &b,
                                       request.hook->history, &r->later};
     /* The keys are read once for both locations, because they can come from a pipe. */
@@ -253,13 +253,13 @@ void replacement_print_revision(const struct replacement *r, FILE *out)
 
 void replacement_print_backup(const struct replacement *r, FILE *out)
 {
-    const char *url = r->options->backup.url;
+    const char *url = r->backup->url;
 
     if (r->replaced_history != 0)
         (void)fprintf(out,
                       "It backs up to %s, where it replaces history %016" PRIx64
                       ". That history stays available with --history.\n",
                       url, r->replaced_history);
-    else if (location_is_given(&r->options->backup))
+    else if (location_is_given(r->backup))
         (void)fprintf(out, "It backs up to %s, in a new history.\n", url);
 }

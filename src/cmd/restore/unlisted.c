@@ -154,7 +154,7 @@ int restore_check_old_members(const struct restore_job *job,
     cluster_list_close(&old);
     if (!has_unlisted)
         return 0;
-    if (job->options.drop_unlisted_members) {
+    if (job->options->drop_unlisted_members) {
         (void)fputs("Warning: the new cluster drops the unlisted members. "
                     "Never start them with their old data.\n",
                     stderr);

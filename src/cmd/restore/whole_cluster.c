@@ -254,10 +254,9 @@ int restore_whole_cluster(const struct restore_job *job, struct errmsg *msg)
     const struct restore_request *request = &job->request;
     struct whole_restore w = {
         .job = job,
-        .next = {.options = &job->options,
+        .next = {.backup = &job->backup,
                  .replaces_cluster = true,
-                 .is_bump_given = request->bump_revision > 0 ||
-                                  job->options.backup.bump_revision != NULL,
+                 .is_bump_given = request->is_bump_given,
                  .quota_bytes = job->member->config.quota_backend_bytes},
         .move = {request->data_dir, request->wal_dir, DATA_MOVER_RESTORE,
                  replaced_is_wal_of_store},

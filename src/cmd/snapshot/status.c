@@ -14,6 +14,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+struct snapshot_status_options {
+    const char *write_out;
+    bool progress;
+};
+
 struct status {
     const struct bbolt_file *image;
     uint32_t hash;
@@ -149,8 +154,9 @@ static int refuse_database(const char *path)
     return tool_fail(&msg);
 }
 
-int status_run(const struct options *options)
+static int status_run(const struct invocation *call)
 {
+    const struct snapshot_status_options *options = call->options;
     struct errmsg msg = {""};
     struct bbolt_file image;
     struct status s = {.image = &image, .msg = &msg};
@@ -159,11 +165,11 @@ int status_run(const struct options *options)
 
     if (!print_knows(options->write_out))
         return EXIT_BAD_USAGE;
-    if (database_is_meant(options->args[0]))
-        return refuse_database(options->args[0]);
+    if (database_is_meant(call->args[0]))
+        return refuse_database(call->args[0]);
     keys_open(&s.keys);
     tool_progress_meter(&s.meter, options->progress, "checking");
-    err = bbolt_file_open(&image, options->args[0], &msg);
+    err = bbolt_file_open(&image, call->args[0], &msg);
     if (err == 0)
         err = read_records(&s, &msg);
     progress_meter_end(&s.meter);
@@ -177,3 +183,26 @@ int status_run(const struct options *options)
     bbolt_file_close(&image);
     return code;
 }
+
+static const struct flag snapshot_status_flags[] = {
+    ETCDUTL_TIMEOUT_FLAG,
+    FIELDS_FORMAT_FLAG(snapshot_status_options, write_out),
+    PROGRESS_FLAG(snapshot_status_options, progress),
+    FLAGS_END,
+};
+
+static const char snapshot_status_help[] =
+    "Verifies every page and the trailing checksum. Prints the hash,\n"
+    "revision, number of keys, size and storage version, as etcdutl does.";
+
+const struct command snapshot_status_command = {
+    .name = "snapshot status",
+    .args = "<file>",
+    .min_args = 1,
+    .max_args = 1,
+    .brief = "verify a snapshot file and print its summary",
+    .help = snapshot_status_help,
+    .flags = snapshot_status_flags,
+    .options_size = sizeof(struct snapshot_status_options),
+    .run = status_run,
+};

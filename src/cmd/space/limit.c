@@ -9,6 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+struct limit_options {
+    struct connection_options connection;
+};
+
 struct limit_change {
     struct bytes prefix;
     char *shown; /* the prefix, as a word for a shell */
@@ -16,13 +20,13 @@ struct limit_change {
     uint64_t limit_bytes;
 };
 
-static int read_limit_change(const struct options *options,
-                             struct limit_change *change, struct errmsg *msg)
+static int read_limit_change(char *const args[], struct limit_change *change,
+                             struct errmsg *msg)
 {
-    const char *size = options->args[1];
+    const char *size = args[1];
     struct errmsg why = {""};
 
-    change->prefix = bytes_of_string(options->args[0]);
+    change->prefix = bytes_of_string(args[0]);
     change->removes = strcmp(size, "none") == 0;
     if (change->prefix.len == 0)
         return err_set(msg, ERR_INVALID,
@@ -84,16 +88,17 @@ static int change_limit(struct admin *admin, const struct limit_change *change)
     return tool_check_enforcement(admin, FEATURE_SPACE_LIMITS, "the limit");
 }
 
-int space_limit_run(const struct options *options)
+static int space_limit_run(const struct invocation *call)
 {
+    const struct limit_options *options = call->options;
     struct limit_change change = {0};
     struct tool_connection connection;
     struct errmsg msg = {""};
     int code;
 
-    if (read_limit_change(options, &change, &msg) < 0)
+    if (read_limit_change(call->args, &change, &msg) < 0)
         return tool_misuse(msg.text);
-    code = tool_connection_find(&connection, options);
+    code = tool_connection_find(&connection, &options->connection);
     if (code == EXIT_OK) {
         struct admin *admin = tool_connection_admin(&connection);
 
@@ -106,3 +111,28 @@ int space_limit_run(const struct options *options)
     tool_connection_close(&connection);
     return code;
 }
+
+static const struct flag space_limit_flags[] = {
+    OWN_MEMBER_FLAG(limit_options, connection),
+    CONNECTION_FLAGS(limit_options, connection),
+    FLAGS_END,
+};
+
+static const char space_limit_help[] =
+    "The size is a number of bytes, or has a unit, as in 100MB or 8GiB.\n"
+    "A put that does not fit is refused, until a compaction frees space or\n"
+    "the limit is raised. Reads, deletes and other prefixes continue. With\n"
+    "authentication, the user needs the root role. Exit status: 0 success,\n"
+    "1 failure, 3 the limit is set, but some member may not enforce it.";
+
+const struct command space_limit_command = {
+    .name = "space limit",
+    .args = "<prefix> <size>|none",
+    .min_args = 2,
+    .max_args = 2,
+    .brief = "limit the bytes under a prefix, including its old revisions",
+    .help = space_limit_help,
+    .flags = space_limit_flags,
+    .options_size = sizeof(struct limit_options),
+    .run = space_limit_run,
+};

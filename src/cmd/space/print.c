@@ -4,14 +4,10 @@
 #include "chorad/base/json_writer.h"
 #include "chorad/base/quote.h"
 #include "chorad/base/size.h"
+#include "chorad/codec.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-static struct bytes bytes_of_field(ProtobufCBinaryData field)
-{
-    return bytes_of(field.data, field.len);
-}
 
 static struct mvcc_usage usage_of_message(const Chorad__Usage *usage)
 {
@@ -59,7 +55,7 @@ static void put_folder_table(struct buf *out, struct bytes prefix,
     buf_printf(out, "    TOTAL      LIVE   HISTORY      KEYS  PREFIX\n");
     for (size_t i = 0; i < usage->n_rows; i++) {
         put_usage_row(out, usage->rows[i]->usage, &sum);
-        quote_shell_word(out, bytes_of_field(usage->rows[i]->prefix));
+        quote_shell_word(out, codec_bytes(usage->rows[i]->prefix));
         buf_printf(out, "\n");
     }
     if (usage->smaller_rows > 0) {
@@ -108,9 +104,9 @@ static int compare_fullest_first(const void *a, const void *b)
     int order =
         (used_share(x) < used_share(y)) - (used_share(x) > used_share(y));
 
-    return order != 0 ? order
-                      : bytes_cmp(bytes_of_field(x->prefix),
-                                  bytes_of_field(y->prefix));
+    return order != 0
+               ? order
+               : bytes_cmp(codec_bytes(x->prefix), codec_bytes(y->prefix));
 }
 
 static void put_limit_table(struct buf *out, Chorad__UsageResponse *usage,
@@ -125,7 +121,7 @@ static void put_limit_table(struct buf *out, Chorad__UsageResponse *usage,
         put_size_column(out, limit->limit_bytes);
         put_size_column(out, limit->used_bytes);
         buf_printf(out, "%*.0f%%  ", COLUMN_WIDTH - 1, 100 * used_share(limit));
-        quote_shell_word(out, bytes_of_field(limit->prefix));
+        quote_shell_word(out, codec_bytes(limit->prefix));
         buf_printf(out, "\n");
     }
     if (usage->n_limits > limits_max)
@@ -161,7 +157,7 @@ static void write_limit_list(struct json_writer *w,
         const Chorad__SpaceLimit *limit = usage->limits[i];
 
         json_begin_object(w, NULL);
-        json_write_key(w, "prefix", "prefix64", bytes_of_field(limit->prefix));
+        json_write_key(w, "prefix", "prefix64", codec_bytes(limit->prefix));
         json_write_u64(w, "limit_bytes", limit->limit_bytes);
         json_write_u64(w, "used_bytes", limit->used_bytes);
         json_end_object(w);
@@ -180,7 +176,7 @@ void space_print_json(struct buf *out, struct bytes prefix,
     for (size_t i = 0; i < usage->n_rows; i++) {
         json_begin_object(&w, NULL);
         json_write_key(&w, "prefix", "prefix64",
-                       bytes_of_field(usage->rows[i]->prefix));
+                       codec_bytes(usage->rows[i]->prefix));
         end_usage_object(&w, usage->rows[i]->usage);
     }
     json_end_array(&w);

@@ -3,6 +3,13 @@
 
 #include <string.h>
 
+struct usage_options {
+    uint64_t top;
+    const char *separator;
+    const char *write_out;
+    struct connection_options connection;
+};
+
 static bool is_complete(const Chorad__UsageResponse *usage)
 {
     for (size_t i = 0; i < usage->n_rows; i++)
@@ -59,10 +66,9 @@ int space_ask_used_bytes(struct admin *admin, struct bytes prefix,
 }
 
 static int print_usage(const struct tool_connection *connection,
-                       const struct options *options, struct errmsg *msg)
+                       struct bytes prefix, const struct usage_options *options,
+                       struct errmsg *msg)
 {
-    struct bytes prefix =
-        bytes_of_string(options->n_args > 0 ? options->args[0] : "");
     struct admin *admin = tool_connection_admin(connection);
     Chorad__UsageResponse *usage = NULL;
     struct buf out = {0};
@@ -85,8 +91,11 @@ static int print_usage(const struct tool_connection *connection,
     return err < 0 ? err_wrap(msg, err, "cannot report the space") : 0;
 }
 
-int space_usage_run(const struct options *options)
+static int space_usage_run(const struct invocation *call)
 {
+    const struct usage_options *options = call->options;
+    struct bytes prefix =
+        bytes_of_string(call->n_args > 0 ? call->args[0] : "");
     struct tool_connection connection;
     struct errmsg msg = {""};
     int code;
@@ -97,10 +106,39 @@ int space_usage_run(const struct options *options)
     if (options->top > SPACE_ROWS_MAX)
         return tool_misuse("--top must be at most 1000; to see more folders, "
                            "pass a longer prefix");
-    code = tool_connection_find(&connection, options);
-    if (code == EXIT_OK && print_usage(&connection, options, &msg) < 0)
+    code = tool_connection_find(&connection, &options->connection);
+    if (code == EXIT_OK && print_usage(&connection, prefix, options, &msg) < 0)
         code = tool_fail(&msg);
     tool_connection_advise(&connection, code);
     tool_connection_close(&connection);
     return code;
 }
+
+static const struct flag space_usage_flags[] = {
+    {"top", FLAG_IN(usage_options, top), "N", "100",
+     "Number of folders to list, at most 1000. One more row has all others.",
+     .is_positive = true},
+    {"separator", FLAG_IN(usage_options, separator), "TEXT", "/",
+     "The text that ends a folder."},
+    REPORT_FORMAT_FLAG(usage_options, write_out),
+    OWN_MEMBER_FLAG(usage_options, connection),
+    CONNECTION_FLAGS(usage_options, connection),
+    FLAGS_END,
+};
+
+static const char space_usage_help[] =
+    "Lists the folders under the prefix, largest first, and the limits that\n"
+    "apply there. LIVE is the current keys and values. HISTORY is the older\n"
+    "revisions and the deleted keys, which a compaction removes. With\n"
+    "authentication, the user must be allowed to read the whole prefix.";
+
+const struct command space_usage_command = {
+    .name = "space",
+    .args = "[<prefix>]",
+    .max_args = 1,
+    .brief = "show which prefixes fill the database of a running cluster",
+    .help = space_usage_help,
+    .flags = space_usage_flags,
+    .options_size = sizeof(struct usage_options),
+    .run = space_usage_run,
+};

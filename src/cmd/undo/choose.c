@@ -74,7 +74,7 @@ static int use_given_history(struct undo_choice *choice,
                              const struct backup_position *cluster,
                              struct errmsg *msg)
 {
-    const struct options *options = choice->options;
+    const struct undo_options *options = choice->options;
     const char *reason;
     int err = location_choose_history(&choice->location, msg);
 
@@ -169,11 +169,11 @@ static int check_not_future(const struct undo_choice *choice, const char *flag,
  * that the start revision includes every write before that time. */
 int undo_choose_revisions(struct undo_choice *choice, struct errmsg *msg)
 {
-    const struct options *options = choice->options;
-    uint64_t target = options->to_revision;
+    const struct undo_options *options = choice->options;
+    uint64_t target = options->target.revision;
     uint64_t until = options->until_revision;
     struct backup_target wanted;
-    int err = location_read_target(options, &wanted, msg);
+    int err = location_read_target(&options->target, &wanted, msg);
 
     if (err < 0)
         return err_wrap(msg, err, "--to-time");

@@ -11,10 +11,11 @@
 #define CHORAD_CMD_UNDO_CHOOSE_H
 
 #include "from_backup.h"
+#include "options.h"
 
 /* The caller sets the first two fields, and closes `location`. */
 struct undo_choice {
-    const struct options *options;
+    const struct undo_options *options;
     const struct undo_cluster *cluster;
     int64_t start_revision;
     int64_t target_revision;

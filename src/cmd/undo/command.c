@@ -16,14 +16,14 @@ struct undo_command {
     struct undo_printer printer;
 };
 
-static const char *find_undo_misuse(const struct options *options)
+static const char *find_undo_misuse(const struct undo_options *options)
 {
     if (options->prefix == NULL)
         return "--prefix is required; use --prefix '' for all keys";
-    if ((options->to_revision != 0) == (options->to_time != NULL))
+    if ((options->target.revision != 0) == (options->target.time != NULL))
         return "specify either --to-revision, with a revision of at least 1, "
                "or --to-time";
-    if (options->to_time != NULL && !location_is_given(&options->backup))
+    if (options->target.time != NULL && !location_is_given(&options->backup))
         return "--to-time needs the times in a continuous backup. Pass "
                "--backup-url, or find the revision with \"chorad history\" "
                "and pass --to-revision";
@@ -33,7 +33,7 @@ static const char *find_undo_misuse(const struct options *options)
         return "--only-deletes needs --until-revision. Without either flag, "
                "undo restores all missing keys";
     if (options->until_revision != 0 &&
-        options->until_revision <= options->to_revision)
+        options->until_revision <= options->target.revision)
         return "--until-revision must be greater than --to-revision";
     return NULL;
 }
@@ -174,7 +174,7 @@ static int execute_and_print(struct undo_command *command)
                : EXIT_OK;
 }
 
-static int undo_connected(const struct options *options,
+static int undo_connected(const struct undo_options *options,
                           struct undo_cluster cluster)
 {
     struct undo_command command = {
@@ -201,8 +201,9 @@ static int undo_connected(const struct options *options,
     return code;
 }
 
-int undo_command_run(const struct options *options)
+static int undo_command_run(const struct invocation *call)
 {
+    const struct undo_options *options = call->options;
     const char *misuse = find_undo_misuse(options);
     struct tool_connection connection;
     struct client *client = NULL;
@@ -213,7 +214,7 @@ int undo_command_run(const struct options *options)
         return tool_misuse(misuse);
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    code = tool_connection_find(&connection, options);
+    code = tool_connection_find(&connection, &options->connection);
     if (code == EXIT_OK && client_open(&connection.config, &client, &msg) < 0)
         code = tool_fail(&msg);
     if (code == EXIT_OK)
@@ -227,3 +228,47 @@ int undo_command_run(const struct options *options)
     tool_connection_close(&connection);
     return code;
 }
+
+static const struct flag undo_flags[] = {
+    PROGRESS_FLAG(undo_options, progress),
+    {"prefix", FLAG_IN(undo_options, prefix), "PREFIX", NULL,
+     "Prefix of the keys. An empty prefix selects all keys."},
+    TARGET_FLAGS(undo_options, target),
+    {"until-revision", FLAG_IN(undo_options, until_revision), "N", NULL,
+     "The last revision of the mistake. Reverts all puts and deletes up to\n"
+     "this revision, and keeps the keys that were written later."},
+    {"only-deletes", FLAG_IN(undo_options, only_deletes), NULL, NULL,
+     "With --until-revision: restore the keys that the mistake deleted, and\n"
+     "keep its puts."},
+    {"overwrite", FLAG_IN(undo_options, overwrite), NULL, NULL,
+     "Revert all puts and deletes up to the current revision. This deletes\n"
+     "the keys that were created since."},
+    {"yes", FLAG_IN(undo_options, yes), NULL, NULL,
+     "Apply the changes. Without this flag, the command is a preview."},
+    BACKUP_LOCATION_FLAGS(undo_options, backup),
+    BACKUP_IDENTITY_FLAG(undo_options, backup),
+    BACKUP_HISTORY_FLAG(undo_options, backup),
+    REPORT_FORMAT_FLAG(undo_options, write_out),
+    OWN_MEMBER_FLAG(undo_options, connection),
+    CONNECTION_FLAGS(undo_options, connection),
+    FLAGS_END,
+};
+
+static const char undo_help[] =
+    "By default, it restores deleted keys and changes no existing key. To\n"
+    "revert puts as well, add --until-revision or --overwrite. Without --yes,\n"
+    "it only lists the changes. If it is interrupted, run it again.\n"
+    "A compacted revision and --to-time need a continuous backup: the\n"
+    "member's, or --backup-url. \"chorad history\" finds the revision.\n"
+    "Exit status: 0 success, 1 failure, 3 some keys were skipped.";
+
+const struct command undo_command = {
+    .name = "undo",
+    .args = "",
+    .brief = "return the keys under a prefix of a running cluster to an "
+             "earlier state",
+    .help = undo_help,
+    .flags = undo_flags,
+    .options_size = sizeof(struct undo_options),
+    .run = undo_command_run,
+};

@@ -39,11 +39,10 @@ static int next_in_extract(struct undo_source *source,
     }
     if (record == NULL)
         return err_set(msg, ERR_IO, "cannot read the temporary file of keys");
-    extract->kv = (struct undo_kv){
-        .key = bytes_of(record->key.data, record->key.len),
-        .value = bytes_of(record->value.data, record->value.len),
-        .mod_revision = record->mod_revision,
-        .lease = record->lease};
+    extract->kv = (struct undo_kv){.key = codec_bytes(record->key),
+                                   .value = codec_bytes(record->value),
+                                   .mod_revision = record->mod_revision,
+                                   .lease = record->lease};
     *kv = &extract->kv;
     return 0;
 }

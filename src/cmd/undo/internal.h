@@ -2,6 +2,7 @@
 #ifndef CHORAD_UNDO_INTERNAL_H
 #define CHORAD_UNDO_INTERNAL_H
 
+#include "chorad/codec.h"
 #include "chorad/undo.h"
 #include "rpc_kv.pb-c.h"
 
@@ -56,8 +57,8 @@ static inline ProtobufCBinaryData undo_binary(struct bytes bytes)
 
 static inline struct undo_kv undo_kv_of(const Mvccpb__KeyValue *kv)
 {
-    return (struct undo_kv){.key = bytes_of(kv->key.data, kv->key.len),
-                            .value = bytes_of(kv->value.data, kv->value.len),
+    return (struct undo_kv){.key = codec_bytes(kv->key),
+                            .value = codec_bytes(kv->value),
                             .mod_revision = kv->mod_revision,
                             .lease = kv->lease};
 }

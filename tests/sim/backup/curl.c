@@ -250,10 +250,11 @@ static time_t parse_date(const char *text, const time_t *unused)
     return -1;
 }
 
-/* Hides the real user's AWS settings, and the files in the home directory. */
+/* Hides the real user's AWS and backup settings, and the files in the home directory. */
 SIM_WRAP(char *, getenv, const char *name)
 {
-    return strncmp(name, "AWS_", 4) == 0 || strcmp(name, "HOME") == 0
+    return strncmp(name, "AWS_", 4) == 0 || strncmp(name, "ETCD_", 5) == 0 ||
+                   strcmp(name, "HOME") == 0
                ? NULL
                : __real_getenv(name);
 }

@@ -20,12 +20,12 @@
 
 #define OPERATOR_SLOT (SIM_SLOTS - 1)
 
-static char plan_path[] = "/sim/7/plan.json";
-static char snapshot_path[] = "/sim/7/snapshot.db";
+static const char plan_path[] = "/sim/7/plan.json";
+static const char snapshot_path[] = "/sim/7/snapshot.db";
 
-static struct options options_for(const struct member *m)
+static struct data_dirs dirs_of(const struct member *m)
 {
-    return (struct options){
+    return (struct data_dirs){
         .data_dir = volume_data_dir(m->slot),
         .wal_dir = member_settings.wal_volume ? volume_wal_dir(m->slot) : NULL,
     };
@@ -38,26 +38,62 @@ static void write_file(const char *path, struct buf *contents)
     buf_close(contents);
 }
 
-struct invocation {
-    int (*run)(const struct options *options);
-    struct options options;
+#define WORDS_MAX 48
+
+/* A command with the words that follow its name. */
+struct command_line {
+    const struct command *command;
+    const char *words[WORDS_MAX];
+    int count;
     int exit_code;
     struct life *process;
     struct buf output; /* of both streams */
     FILE *real_out;
 };
 
+static void add_word(struct command_line *line, const char *word)
+{
+    CHECK(line->count < WORDS_MAX);
+    line->words[line->count++] = word;
+}
+
+/* Leaves the flag out if its value is NULL. */
+static void add_flag(struct command_line *line, const char *flag,
+                     const char *value)
+{
+    if (value == NULL)
+        return;
+    add_word(line, flag);
+    add_word(line, value);
+}
+
+static struct command_line command_for(const struct command *command,
+                                       struct data_dirs dirs)
+{
+    struct command_line line = {.command = command};
+
+    add_word(&line, command->name);
+    add_flag(&line, "--data-dir", dirs.data_dir);
+    add_flag(&line, "--wal-dir", dirs.wal_dir);
+    return line;
+}
+
 static void call_command(void *arg)
 {
-    struct invocation *command = arg;
+    struct command_line *line = arg;
+    char *argv[WORDS_MAX + 1] = {0};
+    struct invocation call;
 
-    command->exit_code = command->run(&command->options);
+    memcpy(argv, line->words, sizeof(line->words));
+    CHECK(command_parse(line->command, line->count, argv, &call));
+    line->exit_code = line->command->run(&call);
+    free(call.options);
 }
 
 /* Members continue while a command runs, and may fail the run. */
 static ssize_t route_output(void *arg, const char *data, size_t len)
 {
-    struct invocation *command = arg;
+    struct command_line *command = arg;
 
     if (sim.life == command->process)
         buf_append(&command->output, data, len);
@@ -68,7 +104,7 @@ static ssize_t route_output(void *arg, const char *data, size_t len)
 
 /* The C library allows assignments to its standard streams. Returns the output, which the
  * caller frees. */
-static char *run_command(struct invocation *command, unsigned slot)
+static char *run_command(struct command_line *command, unsigned slot)
 {
     FILE *real_err = stderr;
 
@@ -110,7 +146,7 @@ static void make_plan(void *arg)
     struct buf text = {0};
 
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
-        struct options options = options_for(member_at(i));
+        struct inspect_options options = {.dirs = dirs_of(member_at(i))};
         struct check check;
 
         if ((planning->slots >> i & 1) == 0)
@@ -133,15 +169,14 @@ static void make_plan(void *arg)
 struct recovered command_recover(unsigned slots)
 {
     struct planning planning = {.slots = slots};
-    struct invocation apply = {.run = recover_apply_run};
-    char *args[] = {plan_path};
+    struct command_line apply;
     char *output;
 
     (void)run_task(run_new_process(OPERATOR_SLOT), make_plan, &planning);
-    apply.options = options_for(planning.result.chosen);
-    apply.options.confirm = apply.options.backup.mark_compacted = true;
-    apply.options.args = args;
-    apply.options.n_args = 1;
+    apply =
+        command_for(&recover_apply_command, dirs_of(planning.result.chosen));
+    add_word(&apply, "--confirm");
+    add_word(&apply, plan_path);
     output = run_command(&apply, planning.result.chosen->slot);
     SIM_RULE(apply.exit_code == 0, "recover apply fails: %s", output);
     free(output);
@@ -195,35 +230,31 @@ int image_return_data(const char *data_dir, const char *wal_dir,
     return 0;
 }
 
-static void use_snapshot(struct invocation *restore)
+static void use_snapshot(struct command_line *restore)
 {
-    static char *args[] = {snapshot_path};
-
-    restore->run = snapshot_restore_run;
-    restore->options.skip_hash_check = true;
-    restore->options.args = args;
-    restore->options.n_args = 1;
+    add_word(restore, "--skip-hash-check");
+    add_word(restore, snapshot_path);
 }
 
-static void use_backup(struct invocation *restore,
+static void use_backup(struct command_line *restore,
                        const struct restored_point *point)
 {
-    bool repeats = point->index != 0;
+    static char index[24];
 
-    restore->run = backup_restore_run;
-    restore->options.write_out = "simple";
-    restore->options.backup = (struct backup_options){
-        .url = backup_config.url,
-        .s3_endpoint = backup_config.s3_endpoint,
-        .s3_region = backup_config.s3_region,
-        .s3_ca_file = backup_config.s3_ca_file,
-        .s3_credentials_file = backup_config.s3_credentials_file,
-        .identity_files = {{IDENTITY_FILE}, 1},
-        .history = point->history[0] != '\0' ? point->history : NULL,
-        .to_index = point->index,
-        .bump_revision = repeats ? point->bump : NULL,
-        .mark_compacted = true,
-    };
+    add_flag(restore, "--backup-url", backup_config.url);
+    add_flag(restore, "--backup-s3-endpoint", backup_config.s3_endpoint);
+    add_flag(restore, "--backup-s3-region", backup_config.s3_region);
+    add_flag(restore, "--backup-s3-ca-file", backup_config.s3_ca_file);
+    add_flag(restore, "--backup-s3-credentials-file",
+             backup_config.s3_credentials_file);
+    add_flag(restore, "--backup-identity-file", IDENTITY_FILE);
+    if (point->history[0] != '\0')
+        add_flag(restore, "--history", point->history);
+    if (point->index == 0)
+        return;
+    (void)snprintf(index, sizeof(index), "%" PRIu64, point->index);
+    add_flag(restore, "--to-index", index);
+    add_flag(restore, "--bump-revision", point->bump);
 }
 
 static const char *text_after(const char *output, const char *label)
@@ -249,7 +280,8 @@ static void read_point(const char *output, struct restored_point *point)
 bool command_restore(const struct member *m, struct restored_point *point,
                      bool names_wal_dir)
 {
-    struct invocation restore = {.options = options_for(m)};
+    struct data_dirs dirs = dirs_of(m);
+    struct command_line restore;
     struct buf cluster = {0};
     char *output;
 
@@ -258,11 +290,15 @@ bool command_restore(const struct member *m, struct restored_point *point,
                    member_urls(i)[0]);
     buf_append(&cluster, "", 1);
     if (!names_wal_dir)
-        restore.options.wal_dir = NULL;
-    restore.options.name = member_name(m->slot);
-    restore.options.initial_cluster = (const char *)cluster.data;
-    restore.options.initial_cluster_token = "restored";
-    restore.options.initial_advertise_peer_urls = member_urls(m->slot)[0];
+        dirs.wal_dir = NULL;
+    restore = command_for(point != NULL ? &backup_restore_command
+                                        : &snapshot_restore_command,
+                          dirs);
+    add_flag(&restore, "--name", member_name(m->slot));
+    add_flag(&restore, "--initial-cluster", (const char *)cluster.data);
+    add_flag(&restore, "--initial-cluster-token", "restored");
+    add_flag(&restore, "--initial-advertise-peer-urls",
+             member_urls(m->slot)[0]);
     if (point != NULL)
         use_backup(&restore, point);
     else
@@ -272,7 +308,7 @@ bool command_restore(const struct member *m, struct restored_point *point,
         strstr(output, "has several histories") != NULL) {
         (void)snprintf(point->history, sizeof(point->history), "%016" PRIx64,
                        point->history_if_asked);
-        use_backup(&restore, point);
+        add_flag(&restore, "--history", point->history);
         buf_close(&restore.output);
         output = run_command(&restore, m->slot);
     }

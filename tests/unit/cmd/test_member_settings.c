@@ -1,13 +1,20 @@
 /* Tests where a command finds its member's settings, and what it takes from them. */
-#include "cmd/member_settings.h"
+#include "cmd/member_defaults.h"
 
 #include "chorad/base/file.h"
+#include "cmd/app/issuer.h"
+#include "cmd/check.h"
+#include "cmd/doctor.h"
+#include "cmd/undo.h"
 #include "tool_fixture.h"
 
-#define CONNECTS (F_CONNECTION | F_OWN_MEMBER)
-
 static struct member_settings *member;
-static struct options options;
+static struct invocation call;
+/* These point into call.options, or are NULL if the command lacks the flags. */
+static const struct data_dirs *dirs;
+static const struct connection_options *connection;
+static const struct backup_options *backup;
+static const struct issuer_options *issuer;
 static struct arena arena;
 
 static int reset(void **state)
@@ -15,6 +22,8 @@ static int reset(void **state)
     (void)clearenv();
     member_settings_free(member);
     member = NULL;
+    free(call.options);
+    call.options = NULL;
     arena_close(&arena);
     return tool_teardown(state);
 }
@@ -55,10 +64,9 @@ static const char *write_file(const struct tool_fixture *f, const char *name,
     return kept;
 }
 
-/* Parses the flags, which are separated by blanks, and completes `options`. */
-static int complete(uint64_t groups, const char *flags)
+/* Parses the flags, which are separated by blanks, and completes the options. */
+static int complete(const struct command *command, const char *flags)
 {
-    const struct command command = {.name = "test", .flags = groups};
     char *argv[16] = {arena_strdup(&arena, "test")};
     struct errmsg msg = {""};
     int argc = 1;
@@ -67,15 +75,22 @@ static int complete(uint64_t groups, const char *flags)
     for (char *word = strtok_r(arena_strdup(&arena, flags), " ", &rest);
          word != NULL; word = strtok_r(NULL, " ", &rest))
         argv[argc++] = word;
-    assert_true(flags_read(&command, argc, argv, 1, &options));
+    free(call.options);
+    assert_true(command_parse(command, argc, argv, &call));
+    dirs = flags_find_shared(command->flags, call.options, data_dir_flags);
+    connection =
+        flags_find_shared(command->flags, call.options, connection_flags);
+    backup =
+        flags_find_shared(command->flags, call.options, backup_location_flags);
+    issuer = flags_find_shared(command->flags, call.options, issuer_flags);
     member_settings_free(member);
-    options.member = member = member_settings_find(options.cluster.dir);
-    return member_settings_complete(&command, &options, &arena, &msg);
+    call.member = member = member_defaults_find(command, call.options);
+    return member_defaults_apply(command, &call, &arena, &msg);
 }
 
 static bool variables_describe_member(void)
 {
-    (void)complete(0, "");
+    (void)complete(&check_command, "");
     return member != NULL && strcmp(member->origin, "the environment") == 0;
 }
 
@@ -97,17 +112,17 @@ static void wal_dir_belongs_to_the_members_data_dir(void **state)
     (void)state;
     describe_member();
     set_variable("ETCD_WAL_DIR", "/wal");
-    assert_int_equal(complete(F_DATA_DIR | F_WAL_DIR, ""), 0);
-    assert_string_equal(options.data_dir, "/tmp");
-    assert_string_equal(options.wal_dir, "/wal");
-    (void)complete(F_DATA_DIR | F_WAL_DIR, "--data-dir /tmp/.");
-    assert_string_equal(options.wal_dir, "/wal");
-    (void)complete(F_DATA_DIR | F_WAL_DIR, "--data-dir /copy");
-    assert_null(options.wal_dir);
+    assert_int_equal(complete(&check_command, ""), 0);
+    assert_string_equal(dirs->data_dir, "/tmp");
+    assert_string_equal(dirs->wal_dir, "/wal");
+    (void)complete(&check_command, "--data-dir /tmp/.");
+    assert_string_equal(dirs->wal_dir, "/wal");
+    (void)complete(&check_command, "--data-dir /copy");
+    assert_null(dirs->wal_dir);
     /* The doctor examines the cluster unless it is given a directory. */
-    (void)complete(F_DATA_DIR | F_WAL_DIR | CONNECTS, "");
-    assert_null(options.data_dir);
-    assert_null(options.wal_dir);
+    (void)complete(&doctor_command, "");
+    assert_null(dirs->data_dir);
+    assert_null(dirs->wal_dir);
 }
 
 static void invalid_settings_fail_only_if_needed(void **state)
@@ -115,10 +130,10 @@ static void invalid_settings_fail_only_if_needed(void **state)
     (void)state;
     describe_member();
     set_variable("ETCD_MAX_TXN_OPS", "many");
-    assert_int_equal(complete(F_DATA_DIR, ""), ERR_INVALID);
-    assert_int_equal(complete(F_DATA_DIR, "--data-dir /copy"), 0);
-    assert_int_equal(complete(CONNECTS, ""), 0);
-    assert_null(options.member_access.endpoint);
+    assert_int_equal(complete(&check_command, ""), ERR_INVALID);
+    assert_int_equal(complete(&check_command, "--data-dir /copy"), 0);
+    assert_int_equal(complete(&app_list_command, ""), 0);
+    assert_null(connection->member_access.endpoint);
 }
 
 static void config_file_replaces_the_variables(void **state)
@@ -126,8 +141,8 @@ static void config_file_replaces_the_variables(void **state)
     describe_member();
     set_variable("ETCD_CONFIG_FILE",
                  write_file(*state, "chorad.yml", "data-dir: /from-file\n"));
-    assert_int_equal(complete(F_DATA_DIR, ""), 0);
-    assert_string_equal(options.data_dir, "/from-file");
+    assert_int_equal(complete(&check_command, ""), 0);
+    assert_string_equal(dirs->data_dir, "/from-file");
 }
 
 static void backup_of_a_settings_file_survives_a_mistake(void **state)
@@ -139,9 +154,9 @@ static void backup_of_a_settings_file_survives_a_mistake(void **state)
     (void)write_file(f, "chorad.env",
                      "ETCD_MAX_TXN_OPS=many\nETCD_BACKUP_URL=s3://b/p\n"
                      "ETCD_BACKUP_S3_REGION=r\nAWS_PROFILE=own\n");
-    assert_int_equal(complete(F_BACKUP | CONNECTS, flags), 0);
-    assert_string_equal(options.backup.url, "s3://b/p");
-    assert_string_equal(options.backup.s3_region, "r");
+    assert_int_equal(complete(&undo_command, flags), 0);
+    assert_string_equal(backup->url, "s3://b/p");
+    assert_string_equal(backup->s3_region, "r");
     assert_string_equal(getenv("AWS_PROFILE"), "own");
     free(flags);
 }
@@ -151,12 +166,12 @@ static void plain_endpoint_is_the_listener(void **state)
     (void)state;
     describe_member();
     set_client_urls("http://0.0.0.0:3379", "http://m1:4379");
-    (void)complete(CONNECTS, "");
-    assert_string_equal(options.member_access.endpoint,
+    (void)complete(&app_list_command, "");
+    assert_string_equal(connection->member_access.endpoint,
                         "http://127.0.0.1:3379");
     set_variable("ETCDCTL_ENDPOINTS", "m2:2379");
-    (void)complete(CONNECTS, "");
-    assert_null(options.member_access.endpoint);
+    (void)complete(&app_list_command, "");
+    assert_null(connection->member_access.endpoint);
 }
 
 static void certificate_goes_only_to_the_member(void **state)
@@ -168,19 +183,19 @@ static void certificate_goes_only_to_the_member(void **state)
     set_client_urls("https://0.0.0.0:2379", "https://m1:2379");
     set_variable("ETCD_CERT_FILE", write_file(*state, "tls.crt", ""));
     set_variable("ETCD_KEY_FILE", key);
-    (void)complete(CONNECTS, "");
-    assert_string_equal(options.member_access.endpoint, "https://m1:2379");
-    assert_string_equal(options.member_access.cacert, ca);
-    assert_null(options.member_access.key);
+    (void)complete(&app_list_command, "");
+    assert_string_equal(connection->member_access.endpoint, "https://m1:2379");
+    assert_string_equal(connection->member_access.cacert, ca);
+    assert_null(connection->member_access.key);
     set_variable("ETCD_TRUSTED_CA_FILE", ca);
-    (void)complete(CONNECTS, "");
-    assert_string_equal(options.member_access.key, key);
-    (void)complete(CONNECTS, "--endpoints https://other:2379");
-    assert_null(options.member_access.cacert);
-    assert_null(options.member_access.key);
-    (void)complete(CONNECTS, "--cacert other.pem");
-    assert_null(options.member_access.endpoint);
-    assert_null(options.member_access.key);
+    (void)complete(&app_list_command, "");
+    assert_string_equal(connection->member_access.key, key);
+    (void)complete(&app_list_command, "--endpoints https://other:2379");
+    assert_null(connection->member_access.cacert);
+    assert_null(connection->member_access.key);
+    (void)complete(&app_list_command, "--cacert other.pem");
+    assert_null(connection->member_access.endpoint);
+    assert_null(connection->member_access.key);
 }
 
 static void ca_signs_only_for_its_own_cluster(void **state)
@@ -192,16 +207,16 @@ static void ca_signs_only_for_its_own_cluster(void **state)
     set_variable("ETCD_TRUSTED_CA_FILE", ca);
     set_variable("ETCD_CLIENT_CERT_AUTH", "true");
     set_variable("ETCDCTL_CACERT", ca);
-    (void)complete(F_APP_ISSUE | CONNECTS, "");
-    assert_null(options.ca_dir);
+    (void)complete(&app_add_command, "");
+    assert_null(issuer->ca_dir);
     (void)write_file(f, "ca.key", "");
-    (void)complete(F_APP_ISSUE | CONNECTS, "");
-    assert_string_equal(options.ca_dir, f->root);
-    (void)complete(F_APP_ISSUE | CONNECTS, "--ca-dir other");
-    assert_string_equal(options.ca_dir, "other");
+    (void)complete(&app_add_command, "");
+    assert_string_equal(issuer->ca_dir, f->root);
+    (void)complete(&app_add_command, "--ca-dir other");
+    assert_string_equal(issuer->ca_dir, "other");
     set_variable("ETCDCTL_CACERT", write_file(f, "other.pem", ""));
-    (void)complete(F_APP_ISSUE | CONNECTS, "");
-    assert_null(options.ca_dir);
+    (void)complete(&app_add_command, "");
+    assert_null(issuer->ca_dir);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, reset)

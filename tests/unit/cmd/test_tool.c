@@ -92,7 +92,7 @@ static void every_command_is_in_the_programs_help(void **state)
     tool_print_help(out);
     assert_int_equal(fclose(out), 0);
     for (size_t i = 0; i < tool_command_count; i++)
-        assert_non_null(strstr(text, tool_commands[i].name));
+        assert_non_null(strstr(text, tool_commands[i]->name));
     at = text;
     for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
         at = strstr(at, order[i]);

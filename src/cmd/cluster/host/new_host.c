@@ -12,6 +12,30 @@
 /* new_host_save adds the address, the host's name and three loopback names. */
 #define ADDED_NAMES 5
 
+const struct flag skip_backup_check_flag[] = {
+    {"skip-backup-check", FLAG_ALONE(bool), NULL, NULL,
+     "Keep the backup settings, but do not create or check the location."},
+    FLAGS_END,
+};
+
+const struct flag new_host_flags[] = {
+    {"name", FLAG_IN(new_host_options, name), "NAME", NULL,
+     "Name of this member. For init, the default is the host's name. For "
+     "join,\n"
+     "it is the token's name, and any other is refused."},
+    {"host", FLAG_IN(new_host_options, host), "HOST,...", NULL,
+     "Name or address at which others reach this host, then more names for "
+     "its\n"
+     "certificates. The default is the address of the default route for init,\n"
+     "and the address from which this host reaches the cluster for join."},
+    {"port", FLAG_IN(new_host_options, port), "N", "2379",
+     "Client port. The next three ports serve peers, metrics and joins."},
+    {"timeout", FLAG_IN(new_host_options, timeout), "DURATION", "10m",
+     "How long to wait for the cluster and the service."},
+    SKIP_BACKUP_CHECK_FLAG(new_host_options, skip_backup_check),
+    FLAGS_END,
+};
+
 int cluster_read_duration(const char *flag, const char *text, int64_t min_s,
                           int64_t *out_s, struct errmsg *msg)
 {
@@ -74,26 +98,24 @@ static int read_host_flag(struct new_host *new, const char *flag,
     return err < 0 ? err_wrap(msg, err, "--host") : 0;
 }
 
-int new_host_read(struct new_host *out, const struct options *options,
+int new_host_read(struct new_host *out, const struct new_host_options *options,
                   struct errmsg *msg)
 {
-    const struct cluster_options *flags = &options->cluster;
     int64_t timeout_s;
-    int err =
-        cluster_read_duration("--timeout", flags->timeout, 1, &timeout_s, msg);
+    int err = cluster_read_duration("--timeout", options->timeout, 1,
+                                    &timeout_s, msg);
 
     if (err < 0)
         return err;
-    if (flags->port > UINT16_MAX ||
-        !managed_port_is_valid((int64_t)flags->port))
+    if (options->port > UINT16_MAX ||
+        !managed_port_is_valid((int64_t)options->port))
         return err_set(msg, ERR_INVALID, "--port must be from 1 to %d",
                        UINT16_MAX - MANAGED_JOIN_PORT);
-    *out = (struct new_host){.host.port = (int)flags->port,
-                             .skips_backup_check = flags->skip_backup_check,
-                             .is_restored = flags->from != NULL,
+    *out = (struct new_host){.host.port = (int)options->port,
+                             .skips_backup_check = options->skip_backup_check,
                              .deadline_ns = clock_mono_ns() +
                                             (uint64_t)timeout_s * NS_PER_S};
-    return flags->host != NULL ? read_host_flag(out, flags->host, msg) : 0;
+    return options->host != NULL ? read_host_flag(out, options->host, msg) : 0;
 }
 
 void new_host_close(struct new_host *new)

@@ -77,16 +77,15 @@ int server_flags_check_compaction(const struct env_list *given,
                    "revisions as --auto-compaction-retention");
 }
 
-int server_flags_read(const struct options *options, struct env_list *out,
+int server_flags_read(const struct server_flags *flags, struct env_list *out,
                       struct errmsg *msg)
 {
-    const struct cluster_options *flags = &options->cluster;
     struct env_list alone = {0};
     struct config config;
     int err = 0;
 
-    for (size_t i = 0; i < flags->server_flag_count && err == 0; i++)
-        err = server_flag_add(&flags->server_flags[i], out, msg);
+    for (size_t i = 0; i < flags->count && err == 0; i++)
+        err = server_flag_add(&flags->items[i], out, msg);
     if (err == 0)
         err = server_flags_check_compaction(out, msg);
     if (err < 0)

@@ -21,6 +21,15 @@
 
 #define SERVICE_USER "chorad"
 
+const struct flag site_flag[] = {
+    {"dir", FLAG_IN(site_options, dir), "DIR", NULL,
+     "Keep the member's settings, certificates and data in this directory, "
+     "and\n"
+     "do not use systemd. By default, they are in " DEFAULT_SETTINGS_FILE ",\n"
+     "/etc/chorad and /var/lib/chorad."},
+    FLAGS_END,
+};
+
 static void use_system_paths(struct site *site)
 {
     site->root = mem_strdup("/etc/chorad");
@@ -54,8 +63,8 @@ static int use_own_paths(struct site *site, const char *dir, struct errmsg *msg)
 /* Replaces *path with the flag's value, or else with the member's saved
  * setting, if that is an absolute path. */
 static void find_site_path(const struct site *site,
-                           const struct cluster_options *flags,
-                           const char *flag, char **path)
+                           const struct server_flags *flags, const char *flag,
+                           char **path)
 {
     char *variable = config_flag_variable(flag);
     struct env_list saved = {0};
@@ -64,9 +73,9 @@ static void find_site_path(const struct site *site,
     if (env_file_read(site->settings, &saved, NULL) == 0 &&
         env_list_get(&saved, "ETCD_CLUSTER_DIR") != NULL)
         dir = env_list_get(&saved, variable);
-    for (size_t i = 0; i < flags->server_flag_count; i++)
-        if (strcmp(flags->server_flags[i].name, flag) == 0)
-            dir = flags->server_flags[i].value;
+    for (size_t i = 0; i < flags->count; i++)
+        if (strcmp(flags->items[i].name, flag) == 0)
+            dir = flags->items[i].value;
     if (dir != NULL && dir[0] == '/') {
         free(*path);
         *path = mem_strdup(dir);
@@ -75,20 +84,20 @@ static void find_site_path(const struct site *site,
     free(variable);
 }
 
-int site_open(struct site *site, const struct options *options,
+int site_open(struct site *site, const struct site_options *options,
               struct errmsg *msg)
 {
     int err = 0;
 
     *site = (struct site){.lock_fd = -1};
-    if (options->cluster.dir == NULL)
+    if (options->dir == NULL)
         use_system_paths(site);
     else
-        err = use_own_paths(site, options->cluster.dir, msg);
+        err = use_own_paths(site, options->dir, msg);
     site->dir = mem_printf("%s/cluster", site->root);
     site->etcdctl_env = mem_printf("%s/etcdctl.env", site->root);
-    find_site_path(site, &options->cluster, "data-dir", &site->data_dir);
-    find_site_path(site, &options->cluster, "wal-dir", &site->wal_dir);
+    find_site_path(site, &options->server_flags, "data-dir", &site->data_dir);
+    find_site_path(site, &options->server_flags, "wal-dir", &site->wal_dir);
     return err;
 }
 
@@ -248,7 +257,7 @@ void site_leave(void)
     CHECK(setegid(getgid()) == 0);
 }
 
-int site_open_member(struct site *site, const struct options *options,
+int site_open_member(struct site *site, const struct site_options *options,
                      struct admin **admin, struct errmsg *msg)
 {
     struct managed_admin_config config = {.timeout_ns =

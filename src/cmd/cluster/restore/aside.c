@@ -40,7 +40,7 @@ static void print_old_dirs(const struct old_move *move, const char *name)
 
     link_old_wal(r, name);
     replaced_print_dirs(&move->layout, r->wal_dir, name, stdout);
-    if (r->options.cluster.join == NULL && file_exists(old_data.text))
+    if (r->options.join == NULL && file_exists(old_data.text))
         (void)printf("To return to it, restore with %s as --from, and with "
                      "--skip-hash-check.\n",
                      old_data.text);
@@ -145,9 +145,9 @@ int restore_check_layout(const struct host_restore *r, struct errmsg *msg)
 
     if (err == 0)
         err = data_layout_check_store_file(data_dir, msg);
-    if (err == 0 && !r->options.cluster.dry_run)
+    if (err == 0 && !r->options.dry_run)
         err = data_old_drop_obsolete_marks(data_dir, msg);
-    if (err == 0 && !r->options.cluster.dry_run)
+    if (err == 0 && !r->options.dry_run)
         err = data_old_visit(data_dir, complete_old_data, &move);
     return err < 0 ? err : data_layout_check(data_dir, r->wal_dir, msg);
 }

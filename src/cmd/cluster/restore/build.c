@@ -13,10 +13,11 @@ static bool is_backup_url(const char *source)
     return strstr(source, "://") != NULL;
 }
 
-int restore_check_flags(const struct options *options, const char *source,
-                        struct errmsg *msg)
+int restore_check_flags(const struct host_restore_options *options,
+                        const char *source, struct errmsg *msg)
 {
-    const struct backup_options *backup = &options->backup;
+    const struct backup_options *backup = &options->source.backup;
+    const struct target_options *target = &options->source.target;
     uint64_t bump;
 
     if (source != NULL && source[0] == '\0')
@@ -24,15 +25,15 @@ int restore_check_flags(const struct options *options, const char *source,
             msg, ERR_INVALID,
             "--from is empty; pass a snapshot file or a backup's URL");
     if ((source == NULL || !is_backup_url(source)) &&
-        (options->to_time != NULL || options->to_revision > 0 ||
-         backup->to_index > 0 || backup->history != NULL ||
+        (target->time != NULL || target->revision > 0 || target->index > 0 ||
+         backup->history != NULL ||
          (backup->identity_files.count > 0 &&
           (source == NULL || !location_is_given(backup)))))
         return err_set(msg, ERR_INVALID,
                        "--to-time, --to-revision, --to-index, --history and "
                        "--backup-identity-file need a continuous backup as the "
                        "source: --from file:///dir or s3://bucket/prefix");
-    return flags_read_bump(options, &bump, msg);
+    return flags_read_bump(&options->source.bump, &bump, msg);
 }
 
 /* ---- the edits ---- */
@@ -79,11 +80,11 @@ static int run_restore_request(struct host_restore *r,
                                struct errmsg *msg)
 {
     struct backup_target target;
-    int err = location_read_target(&r->options, &target, msg);
+    int err = location_read_target(&r->options.source.target, &target, msg);
 
-    r->next.options = &r->options;
-    r->next.is_bump_given = r->options.backup.bump_revision != NULL;
-    r->next.later.is_dry_run = r->options.cluster.dry_run;
+    r->next.backup = &r->options.source.backup;
+    r->next.is_bump_given = request->is_bump_given;
+    r->next.later.is_dry_run = r->options.dry_run;
     if (err == 0)
         err = read_host_quota(r, msg);
     if (err == 0 && r->next.replaces_cluster)
@@ -114,11 +115,13 @@ int restore_build(struct host_restore *r, const char *source,
         .initial_cluster = members,
         .initial_cluster_token = host->identity,
         .initial_advertise_peer_urls = url,
-        .skip_hash_check = r->options.skip_hash_check,
+        .is_bump_given = r->options.source.bump.revision != NULL,
+        .skip_hash_check = r->options.source.skip_hash_check,
         .progress = true,
         .hook = &hook,
     };
-    int err = flags_read_bump(&r->options, &request.bump_revision, msg);
+    int err =
+        flags_read_bump(&r->options.source.bump, &request.bump_revision, msg);
 
     log_set_level(LOG_ERROR);
     (void)fprintf(stderr, "Reading and verifying %s.\n", source);

@@ -10,6 +10,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+struct cluster_restore_options {
+    struct host_restore_options restore;
+    const char *timeout;
+    struct site_options site;
+};
+
 /* ---- the old member ---- */
 
 static int require_stopped(const struct host_restore *r, struct errmsg *msg)
@@ -60,7 +66,7 @@ static int check_others_stopped(const struct host_restore *r,
     struct buf stopped = {0};
     int err = former_peers_check(r->site->dir, &r->new->host, &stopped, msg);
 
-    if (err == ERR_BUSY && r->options.cluster.dry_run) {
+    if (err == ERR_BUSY && r->options.dry_run) {
         (void)printf("Without --dry-run, this command would refuse: %s.\n",
                      msg->text);
         err = 0;
@@ -139,7 +145,7 @@ static int restore_first_host(struct host_restore *r, const char *source,
                               int64_t timeout_s, struct errmsg *msg)
 {
     struct managed_host *host = &r->new->host;
-    bool is_dry = r->options.cluster.dry_run;
+    bool is_dry = r->options.dry_run;
     int err;
 
     (void)fputs("Checking that the other members are stopped.\n", stderr);
@@ -224,15 +230,15 @@ static int join_restored_host(struct host_restore *r, struct join *join,
     int err;
 
     target->port = join->new.host.port;
-    err = read_join_flag(r->options.cluster.join, target, msg);
+    err = read_join_flag(r->options.join, target, msg);
     if (err == 0)
         err = restore_check_target(r, target, &is_listed, msg);
     site_leave();
-    if (err == 0 && r->options.cluster.dry_run) {
+    if (err == 0 && r->options.dry_run) {
         restore_release_stdout(r);
         (void)puts("This host can join. Nothing was changed.");
     }
-    if (r->options.cluster.dry_run)
+    if (r->options.dry_run)
         return err;
     /* An interrupted command has already started the new member. */
     if (is_listed && managed_file_exists(site->dir, MANAGED_PENDING) &&
@@ -269,8 +275,8 @@ static int join_restored_host(struct host_restore *r, struct join *join,
 static int choose_source(const struct host_restore *r, const char *given_url,
                          const char **source, struct errmsg *msg)
 {
-    const struct cluster_options *flags = &r->options.cluster;
-    const char *own_url = r->options.backup.url;
+    const struct host_restore_options *flags = &r->options;
+    const char *own_url = r->options.source.backup.url;
 
     *source =
         flags->from != NULL || flags->join != NULL ? flags->from : own_url;
@@ -311,27 +317,28 @@ static int restore_host(struct host_restore *r, struct join *join,
     return err;
 }
 
-int cluster_restore_run(const struct options *options)
+static int cluster_restore_run(const struct invocation *call)
 {
+    const struct cluster_restore_options *options = call->options;
     struct errmsg msg = {""};
     struct env_list settings = {0};
     struct join join = {0};
     struct host_restore r = {.site = &join.site,
                              .new = &join.new,
-                             .options = *options,
+                             .options = options->restore,
                              .next.replaces_cluster = true};
     const char *source = NULL;
     int64_t timeout_s;
     int err;
 
-    if (cluster_read_duration("--timeout", options->cluster.timeout, 1,
-                              &timeout_s, &msg) < 0)
+    if (cluster_read_duration("--timeout", options->timeout, 1, &timeout_s,
+                              &msg) < 0)
         return tool_misuse(msg.text);
     if (client_load_library(&msg) < 0)
         return tool_fail(&msg);
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     join.new.deadline_ns = clock_mono_ns() + ((uint64_t)timeout_s * NS_PER_S);
-    err = site_open_member(&join.site, options, NULL, &msg);
+    err = site_open_member(&join.site, &options->site, NULL, &msg);
     if (err == 0)
         err = site_lock(&join.site, &msg);
     if (err == 0)
@@ -346,7 +353,8 @@ int cluster_restore_run(const struct options *options)
     if (err == 0)
         err = restore_take_settings(&r, &settings, &msg);
     if (err == 0)
-        err = choose_source(&r, options->backup.url, &source, &msg);
+        err = choose_source(&r, options->restore.source.backup.url, &source,
+                            &msg);
     if (err == 0)
         err = restore_host(&r, &join, source, timeout_s, &msg);
     site_close(&join.site);
@@ -354,3 +362,54 @@ int cluster_restore_run(const struct options *options)
     buf_close(&r.revocations);
     return err < 0 ? tool_fail(&msg) : EXIT_OK;
 }
+
+const struct flag restore_from_flag[] = {
+    {"from", FLAG_IN(host_restore_options, from), "SOURCE", NULL,
+     "Restore this snapshot file, or the continuous backup at file:///dir or\n"
+     "s3://bucket/prefix. The source is only read."},
+    FLAGS_END,
+};
+
+static const struct flag cluster_restore_flags[] = {
+    PROGRESS_FLAG(cluster_restore_options, restore.progress),
+    RESTORE_FROM_FLAG(cluster_restore_options, restore),
+    {"join", FLAG_IN(cluster_restore_options, restore.join), "HOST[:PORT]",
+     NULL,
+     "Join the host that has been restored. PORT is its client port; the\n"
+     "default is this host's."},
+    {"timeout", FLAG_IN(cluster_restore_options, timeout), "DURATION", "10m",
+     "How long to wait for the cluster and the service."},
+    {"dry-run", FLAG_IN(cluster_restore_options, restore.dry_run), NULL, NULL,
+     "Verify the source or the host to join, but stop and move nothing."},
+    SITE_FLAG(cluster_restore_options, site),
+    RESTORE_POINT_FLAGS(cluster_restore_options, restore.source),
+    BACKUP_LOCATION_FLAGS(cluster_restore_options, restore.source.backup),
+    BACKUP_IDENTITY_FLAG(cluster_restore_options, restore.source.backup),
+    BACKUP_HISTORY_FLAG(cluster_restore_options, restore.source.backup),
+    FLAGS_END,
+};
+
+static const char cluster_restore_help[] =
+    "Stop the members of the other hosts. Run this command on one host, and\n"
+    "then with --join on each of the others. It verifies the source, stops\n"
+    "the service, moves the old data to before-restore-TIME in the data\n"
+    "directory, and starts the service. All writes after the restored point\n"
+    "are lost. The source is the host's backup location; for another, pass\n"
+    "--from, not --backup-url. --dry-run works while the cluster runs.\n"
+    "Without systemd, stop this host's member too. If the command is\n"
+    "interrupted, run it again. For a drill, use \"cluster init --from\".\n"
+    "If another program has a former member's address and peer port, stop\n"
+    "this host's member, and delete the address from the files peers and\n"
+    "former-peers in /etc/chorad/cluster.";
+
+const struct command cluster_restore_command = {
+    .name = "cluster restore",
+    .args = "",
+    .brief =
+        "restore a managed cluster on its hosts, from a backup or a snapshot",
+    .help = cluster_restore_help,
+    .flags = cluster_restore_flags,
+    .options_size = sizeof(struct cluster_restore_options),
+    .reads_member_settings = true,
+    .run = cluster_restore_run,
+};

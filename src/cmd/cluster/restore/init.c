@@ -6,21 +6,22 @@
 #include "cmd/backup.h"
 
 int restore_check_init(const struct site *site, const struct new_host *new,
-                       const struct options *options, struct errmsg *msg)
+                       const struct host_restore_options *options,
+                       struct errmsg *msg)
 {
-    const char *source = options->cluster.from;
+    const char *source = options->from;
     int err = restore_check_flags(options, source, msg);
 
     if (err < 0 || source == NULL)
         return err;
-    if (options->backup.identity_files.count > 0 &&
-        location_is_given(&options->backup) &&
+    if (options->source.backup.identity_files.count > 0 &&
+        location_is_given(&options->source.backup) &&
         env_list_get(&new->given, "backup-encrypt-to") == NULL)
         return err_set(msg, ERR_INVALID,
                        "the source is encrypted, but the new backups would not "
                        "be; pass --backup-encrypt-to with a public key, or "
                        "with \"\" to allow that");
-    if (options->cluster.dry_run)
+    if (options->dry_run)
         (void)printf("# A dry run does not read %s.\n", source);
     if (!settings_are_saved(site))
         return 0;
@@ -36,7 +37,8 @@ int restore_check_init(const struct site *site, const struct new_host *new,
 }
 
 int restore_founder(const struct site *site, struct new_host *new,
-                    const struct options *options, struct errmsg *msg)
+                    const struct host_restore_options *options,
+                    struct errmsg *msg)
 {
     struct host_restore r = {
         .site = site,
@@ -47,10 +49,10 @@ int restore_founder(const struct site *site, struct new_host *new,
     struct env_list settings = {0};
     int err;
 
-    if (options->cluster.from == NULL)
+    if (options->from == NULL)
         return 0;
     (void)env_file_read(site->settings, &settings, NULL);
-    restore_take_s3_settings(&settings, &r.options.backup);
+    restore_take_s3_settings(&settings, &r.options.source.backup);
     err = replaced_find_wal_dir(site->data_dir,
                                 env_list_get(&new->settings, "wal-dir"),
                                 &r.wal_dir, msg);
@@ -62,7 +64,7 @@ int restore_founder(const struct site *site, struct new_host *new,
         err = restore_check_layout(&r, msg);
     site_leave();
     if (err == 0)
-        err = restore_build(&r, options->cluster.from, msg);
+        err = restore_build(&r, options->from, msg);
     env_list_close(&settings);
     /* --timeout does not count the time that the source takes to read. */
     new->deadline_ns += clock_mono_ns() - began_ns;

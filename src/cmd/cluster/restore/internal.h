@@ -29,8 +29,8 @@
 struct host_restore {
     const struct site *site;
     struct new_host *new;
-    /* backup.url is the location to which this host backs up, if any. */
-    struct options options;
+    /* source.backup.url is the location to which this host backs up, if any. */
+    struct host_restore_options options;
     const char *wal_dir; /* NULL: the WAL is in the data directory */
     const char *quota;   /* --quota-backend-bytes of the member, or NULL */
     /* restore_read_old sets its fields about the old cluster, and restore_build its results. */
@@ -82,8 +82,8 @@ int restore_check_target(struct host_restore *r,
 /* ---- build.c ---- */
 
 /* Checks that the flags fit the kind of `source`, which may be NULL. */
-int restore_check_flags(const struct options *options, const char *source,
-                        struct errmsg *msg);
+int restore_check_flags(const struct host_restore_options *options,
+                        const char *source, struct errmsg *msg);
 /* Verifies the source and builds the new data. Changes nothing else. */
 int restore_build(struct host_restore *r, const char *source,
                   struct errmsg *msg);

@@ -167,7 +167,7 @@ int restore_check_target(struct host_restore *r,
     if (err == 0)
         r->next.revision = ask_member_revision(admin);
     *is_listed = err == 0 && lists_own_url(host, list, &is_taken);
-    if (err == 0 && !is_taken && !r->options.cluster.dry_run)
+    if (err == 0 && !is_taken && !r->options.dry_run)
         err = pass_old_access(r, admin, msg);
     admin_close(admin);
     if (err < 0)

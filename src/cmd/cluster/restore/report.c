@@ -52,7 +52,7 @@ void restore_report(const struct host_restore *r)
             : "Authentication is on, but it was off in the source. Each "
               "client needs a user with a role. If the source has a user root, "
               "that user keeps its password and is now an administrator.");
-    if (!location_is_given(&r->options.backup))
+    if (!location_is_given(&r->options.source.backup))
         (void)fputs(
             "Warning: this cluster has no backup. Unless this is a drill, run "
             "\"chorad cluster set backup-url=URL\" on every host.\n",

@@ -74,7 +74,8 @@ int restore_take_settings(struct host_restore *r,
     if (err < 0)
         return err;
     r->quota = nonempty_setting(settings, "ETCD_QUOTA_BACKEND_BYTES");
-    r->options.backup.url = nonempty_setting(settings, "ETCD_BACKUP_URL");
-    restore_take_s3_settings(settings, &r->options.backup);
+    r->options.source.backup.url =
+        nonempty_setting(settings, "ETCD_BACKUP_URL");
+    restore_take_s3_settings(settings, &r->options.source.backup);
     return take_peer_address(r, peer_url != NULL ? peer_url : "", msg);
 }

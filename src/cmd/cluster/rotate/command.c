@@ -14,6 +14,11 @@
 #include <unistd.h>
 
 #define NEW_CAS_MAX_BYTES 8192
+
+struct rotate_options {
+    bool force;
+    struct site_options site;
+};
 /* A member renews its certificates within 5 s, and loads them within another 5 s. */
 #define RELOAD_WAIT_NS (60 * NS_PER_S)
 #define RELOAD_POLL_US 250000
@@ -254,11 +259,11 @@ static int run_rotate_verb(struct rotate_command *rotate, int verb,
                : take_step(rotate, (enum rotation_step)verb, msg);
 }
 
-int cluster_rotate_ca_run(const struct options *options)
+static int cluster_rotate_ca_run(const struct invocation *call)
 {
-    const char *word = options->n_args > 0 ? options->args[0] : "status";
-    struct rotate_command rotate = {.force = options->cluster.force,
-                                    .report = stdout};
+    const struct rotate_options *options = call->options;
+    const char *word = call->n_args > 0 ? call->args[0] : "status";
+    struct rotate_command rotate = {.force = options->force, .report = stdout};
     struct errmsg msg = {""};
     char input[NEW_CAS_MAX_BYTES];
     size_t len = 0;
@@ -273,7 +278,7 @@ int cluster_rotate_ca_run(const struct options *options)
     /* The input is read before the lock is taken, in case both ends of the pipe are here. */
     if (verb == VERB_ACCEPT && !isatty(STDIN_FILENO))
         len = fread(input, 1, sizeof(input), stdin);
-    err = site_open_member(&rotate.site, options, NULL, &msg);
+    err = site_open_member(&rotate.site, &options->site, NULL, &msg);
     if (err == 0)
         err = run_rotate_verb(&rotate, verb, bytes_of(input, len), &msg);
     (void)fflush(stdout);
@@ -281,3 +286,32 @@ int cluster_rotate_ca_run(const struct options *options)
     site_close(&rotate.site);
     return err < 0 ? tool_fail(&msg) : EXIT_OK;
 }
+
+static const struct flag cluster_rotate_ca_flags[] = {
+    {"force", FLAG_IN(rotate_options, force), NULL, NULL,
+     "Take the step even if it locks out a member or an application."},
+    SITE_FLAG(rotate_options, site),
+    FLAGS_END,
+};
+
+static const char cluster_rotate_ca_help[] =
+    "  status   shows the stage of each host; this is the default\n"
+    "  start    creates new CAs on one host, and prints them with their keys\n"
+    "  accept   on each other host, reads that output from standard input\n"
+    "  switch   on each host, signs its certificates with the new CAs\n"
+    "  finish   on each host, removes the old CAs\n"
+    "  cancel   on each host, removes the new CAs; only before any switch\n"
+    "Before the switch, run \"chorad app renew\" for each application. The\n"
+    "command refuses a step that would lock out a member or a known\n"
+    "application. If a step is interrupted, run it again.";
+
+const struct command cluster_rotate_ca_command = {
+    .name = "cluster rotate-ca",
+    .args = "status|start|accept|switch|finish|cancel",
+    .max_args = 1,
+    .brief = "replace the cluster's CAs, without a restart",
+    .help = cluster_rotate_ca_help,
+    .flags = cluster_rotate_ca_flags,
+    .options_size = sizeof(struct rotate_options),
+    .run = cluster_rotate_ca_run,
+};

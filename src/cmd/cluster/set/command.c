@@ -85,19 +85,19 @@ static int add_assignment(const char *word, struct env_list *given,
     return err;
 }
 
-static int read_changes(const struct options *options, struct set_command *set,
+static int read_changes(const struct invocation *call, struct set_command *set,
                         struct errmsg *msg)
 {
-    const struct cluster_options *flags = &options->cluster;
+    const struct server_flags *flags = &set->options->site.server_flags;
     int64_t timeout_s;
-    int err = cluster_read_duration("--timeout", flags->restart_timeout, 1,
+    int err = cluster_read_duration("--timeout", set->options->timeout, 1,
                                     &timeout_s, msg);
 
     set->timeout_ns = (uint64_t)timeout_s * NS_PER_S;
-    for (size_t i = 0; i < flags->server_flag_count && err == 0; i++)
-        err = add_change(&flags->server_flags[i], &set->given, msg);
-    for (int i = 0; i < options->n_args && err == 0; i++)
-        err = add_assignment(options->args[i], &set->given, msg);
+    for (size_t i = 0; i < flags->count && err == 0; i++)
+        err = add_change(&flags->items[i], &set->given, msg);
+    for (int i = 0; i < call->n_args && err == 0; i++)
+        err = add_assignment(call->args[i], &set->given, msg);
     if (err == 0 && set->given.count == 0)
         return err_set(msg, ERR_INVALID,
                        "cluster set requires a setting, such as "
@@ -265,7 +265,7 @@ static int change_settings(struct set_command *set, struct errmsg *msg)
         (void)printf("%s already runs with these settings.\n", name);
         return 0;
     }
-    if (!set->flags->force && set_check_quota(set, msg) < 0)
+    if (!set->options->force && set_check_quota(set, msg) < 0)
         return err_wrap(msg, ERR_INVALID,
                         "nothing was changed (--force sets it anyway)");
     print_changes(set);
@@ -277,17 +277,18 @@ static int change_settings(struct set_command *set, struct errmsg *msg)
     return err;
 }
 
-int cluster_set_run(const struct options *options)
+static int cluster_set_run(const struct invocation *call)
 {
-    struct set_command set = {.flags = &options->cluster};
+    const struct set_options *options = call->options;
+    struct set_command set = {.options = options};
     struct errmsg msg = {""};
-    int err = read_changes(options, &set, &msg);
+    int err = read_changes(call, &set, &msg);
 
     if (err < 0) {
         env_list_close(&set.given);
         return tool_misuse(msg.text);
     }
-    err = site_open_member(&set.site, options, NULL, &msg);
+    err = site_open_member(&set.site, &options->site, NULL, &msg);
     site_leave();
     if (err == 0)
         err = site_lock(&set.site, &msg);
@@ -305,3 +306,35 @@ int cluster_set_run(const struct options *options)
     site_close(&set.site);
     return err < 0 ? tool_fail(&msg) : EXIT_OK;
 }
+
+static const struct flag cluster_set_flags[] = {
+    SKIP_BACKUP_CHECK_FLAG(set_options, skip_backup_check),
+    {"timeout", FLAG_IN(set_options, timeout), "DURATION", "2m",
+     "How long the member may take to restart and become healthy."},
+    {"force", FLAG_IN(set_options, force), NULL, NULL,
+     "Skip the checks of the quorum, the quota and other edits, and do not\n"
+     "wait for other hosts."},
+    SITE_FLAG(set_options, site),
+    SERVER_FLAGS(set_options, site.server_flags),
+    FLAGS_END,
+};
+
+static const char cluster_set_help[] =
+    "Takes the server's flags, as in quota-backend-bytes=8GiB. An empty value\n"
+    "removes a setting. It checks the settings first, and restarts only if\n"
+    "the other voters, if any, keep a quorum. If a healthy member does not\n"
+    "become healthy again, it puts the old settings back. Run it on one host\n"
+    "after another; it names the hosts that still differ. Without systemd,\n"
+    "it saves the settings, and you restart the member. If the command is\n"
+    "interrupted, run it again.";
+
+const struct command cluster_set_command = {
+    .name = "cluster set",
+    .args = "<flag>=<value>...",
+    .max_args = SERVER_FLAGS_MAX,
+    .brief = "change this host's settings, and restart its member",
+    .help = cluster_set_help,
+    .flags = cluster_set_flags,
+    .options_size = sizeof(struct set_options),
+    .run = cluster_set_run,
+};

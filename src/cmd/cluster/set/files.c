@@ -114,7 +114,8 @@ static int check_new_version(struct set_command *set, struct errmsg *msg)
                            .given = set->given,
                            .variables = set->new.variables,
                            .deadline_ns = clock_mono_ns() + set->timeout_ns,
-                           .skips_backup_check = set->flags->skip_backup_check,
+                           .skips_backup_check =
+                               set->options->skip_backup_check,
                            .is_restored = true};
     struct errmsg mistake;
     const char *flag;

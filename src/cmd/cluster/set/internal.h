@@ -6,6 +6,13 @@
 #include "cmd/cluster/set.h"
 #include "cmd/cluster/survey.h"
 
+struct set_options {
+    bool skip_backup_check;
+    const char *timeout;
+    bool force;
+    struct site_options site;
+};
+
 /* The settings before or after the change. */
 struct settings_version {
     struct buf text;
@@ -15,7 +22,7 @@ struct settings_version {
 };
 
 struct set_command {
-    const struct cluster_options *flags;
+    const struct set_options *options;
     struct site site;
     struct survey survey;
     struct env_list given; /* by flag; an empty value removes the setting */

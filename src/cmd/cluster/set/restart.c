@@ -122,7 +122,7 @@ int set_restart(struct set_command *set, struct errmsg *msg)
     uint64_t locked_until_ns = 0;
     int err = 0;
 
-    if (is_running && !set->flags->force &&
+    if (is_running && !set->options->force &&
         (set_check_other_edits(set, msg) < 0 ||
          lock_for_restart(set, &locked_until_ns, msg) < 0))
         err = err_wrap(msg, ERR_UNHEALTHY,

@@ -499,23 +499,6 @@ static void close_restore(struct restore *r)
     config_close(&r->config);
 }
 
-struct restore_request restore_request_of(const struct options *options,
-                                          const char *from)
-{
-    return (struct restore_request){
-        .from = from,
-        .name = options->name,
-        .initial_cluster = options->initial_cluster,
-        .initial_cluster_token = options->initial_cluster_token,
-        .initial_advertise_peer_urls = options->initial_advertise_peer_urls,
-        .data_dir = options->data_dir,
-        .wal_dir = options->wal_dir,
-        .bump_revision = options->bump_revision,
-        .skip_hash_check = options->skip_hash_check,
-        .progress = options->progress,
-    };
-}
-
 char *restore_data_dir(const struct restore_request *request)
 {
     return request->data_dir != NULL && request->data_dir[0] != '\0'

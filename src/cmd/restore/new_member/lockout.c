@@ -27,7 +27,8 @@ static bool has_current_certificate(struct bytes present, struct bytes user)
 
     while (record_list_next(&present, &role))
         if (certificate_parse_role(role, &record) &&
-            bytes_cmp(record.user, user) == 0 && record.number >= revocation)
+            bytes_cmp(record.user, user) == 0 &&
+            !certificate_is_revoked(&record, revocation))
             return true;
     return false;
 }

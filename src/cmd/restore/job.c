@@ -1,46 +1,68 @@
-/* Reads the flags of the two restore commands, and completes them from a member's settings. */
+/* Runs the restore of one member, with the values that its flags leave out taken from the
+ * member's settings. */
 #include "internal.h"
 
+#include "chorad/base/defaults.h"
 #include "chorad/base/file.h"
 #include "chorad/base/quote.h"
-#include "cmd/restore_commands.h"
+#include "cmd/image.h"
 #include "cmd/snapshot.h"
 #include "server/image.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
+#include <unistd.h>
+
+const struct flag new_member_flags[] = {
+    DATA_DIR_FLAGS(new_member_options, dirs),
+    {"name", FLAG_IN(new_member_options, name), "NAME", "default",
+     "Name of this member."},
+    {"initial-cluster", FLAG_IN(new_member_options, initial_cluster),
+     "NAME=URL,...", DEFAULT_INITIAL_CLUSTER,
+     "All members of the new cluster, with their peer URLs."},
+    {"initial-cluster-token",
+     FLAG_IN(new_member_options, initial_cluster_token), "TOKEN",
+     "etcd-cluster",
+     "Token from which the new cluster's IDs are derived. Use the same one\n"
+     "for all members."},
+    {"initial-advertise-peer-urls", FLAG_IN(new_member_options, peer_urls),
+     "URL,...", DEFAULT_PEER_URL, "Peer URLs of this member."},
+    {"drop-unlisted-members",
+     FLAG_IN(new_member_options, drop_unlisted_members), NULL, NULL,
+     "In a restore that replaces the cluster, accept that the member's old\n"
+     "data lists members that its settings do not. They must be stopped."},
+    FLAGS_END,
+};
+
+const struct flag etcdutl_map_size_flag[] = {
+    {"initial-memory-map-size", FLAG_IGNORED, "N", NULL,
+     "[no effect] Accepted for compatibility with etcdutl."},
+    FLAGS_END,
+};
 
 /* ---- the member ---- */
 
-/* A flag of F_MEMBER that was not given points to its default. */
-static bool is_from_flag(const char *value)
+/* Returns the member that the restore acts for. It is NULL on a managed host, and if the flags
+ * describe another member or a complete one. */
+static const struct member_settings *find_restored_member(
+    const struct member_settings *member,
+    const struct new_member_options *options)
 {
-    for (size_t i = 0; i < tool_flag_count; i++)
-        if (value == tool_flags[i].fallback)
-            return false;
-    return value != NULL;
-}
+    const char *name = flag_is_given(options->name) ? options->name.text : NULL;
 
-const struct member_settings *restore_find_member(const struct options *options)
-{
-    struct options given = *options;
-    const struct member_settings *member;
-
-    if (!is_from_flag(given.name))
-        given.name = NULL;
-    if (given.name != NULL && given.data_dir != NULL &&
-        is_from_flag(given.initial_cluster) &&
-        is_from_flag(given.initial_advertise_peer_urls))
+    if (name != NULL && options->dirs.data_dir != NULL &&
+        flag_is_given(options->initial_cluster) &&
+        flag_is_given(options->peer_urls))
         return NULL;
-    member = member_settings_of(&given);
+    member = member_settings_of(member, name, options->dirs.data_dir);
     return member != NULL && member->config.cluster_dir[0] == '\0' ? member
                                                                    : NULL;
 }
 
-static bool replaces_cluster(const struct restore_job *job)
+bool restore_replaces_cluster(const struct restore_job *job)
 {
     return job->member != NULL && job->member->config.auto_rejoin &&
-           !is_from_flag(job->options.initial_cluster);
+           !flag_is_given(job->options->initial_cluster);
 }
 
 static int check_member_settings(const struct restore_job *job,
@@ -49,7 +71,7 @@ static int check_member_settings(const struct restore_job *job,
     const struct config_discovery *discovery = &job->member->config.discovery;
     int err = member_settings_check(job->member, msg);
 
-    if (err < 0 || is_from_flag(job->options.initial_cluster) ||
+    if (err < 0 || flag_is_given(job->options->initial_cluster) ||
         (discovery->srv[0] == '\0' && discovery->endpoints.n == 0))
         return err;
     return err_set(
@@ -63,7 +85,7 @@ static int check_member_settings(const struct restore_job *job,
 static void take_setting(const char **value, const char *setting,
                          const char *what, struct buf *taken)
 {
-    if (is_from_flag(*value) || setting[0] == '\0')
+    if (setting[0] == '\0')
         return;
     *value = setting;
     if (what != NULL)
@@ -73,7 +95,7 @@ static void take_setting(const char **value, const char *setting,
 /* --backup-url selects the source. The restored cluster still backs up to its own location. */
 static void take_member_backup(struct restore_job *job, struct buf *taken)
 {
-    struct backup_options *backup = &job->options.backup;
+    struct backup_options *backup = &job->backup;
     bool has_source = job->target == NULL || location_is_given(backup);
 
     if (backup->url != NULL &&
@@ -89,21 +111,28 @@ static int take_member_flags(struct restore_job *job, const char *peer_urls,
                              struct errmsg *msg)
 {
     const struct config *config = &job->member->config;
+    const struct new_member_options *options = job->options;
     struct restore_request *request = &job->request;
     struct buf taken = {0};
 
-    take_setting(&request->name, config->name, NULL, &taken);
-    take_setting(&request->data_dir, config->data_dir, "the data directory",
-                 &taken);
-    take_setting(&request->wal_dir, config->wal_dir, "the WAL directory",
-                 &taken);
-    take_setting(&request->initial_advertise_peer_urls, peer_urls,
-                 "the peer URL", &taken);
-    take_setting(&request->initial_cluster, config->initial_cluster,
-                 "the members", &taken);
-    take_setting(&request->initial_cluster_token, config->initial_cluster_token,
-                 NULL, &taken);
-    if (job->target != NULL || replaces_cluster(job))
+    if (!flag_is_given(options->name))
+        take_setting(&request->name, config->name, NULL, &taken);
+    if (request->data_dir == NULL)
+        take_setting(&request->data_dir, config->data_dir, "the data directory",
+                     &taken);
+    if (request->wal_dir == NULL)
+        take_setting(&request->wal_dir, config->wal_dir, "the WAL directory",
+                     &taken);
+    if (!flag_is_given(options->peer_urls))
+        take_setting(&request->initial_advertise_peer_urls, peer_urls,
+                     "the peer URL", &taken);
+    if (!flag_is_given(options->initial_cluster))
+        take_setting(&request->initial_cluster, config->initial_cluster,
+                     "the members", &taken);
+    if (!flag_is_given(options->initial_cluster_token))
+        take_setting(&request->initial_cluster_token,
+                     config->initial_cluster_token, NULL, &taken);
+    if (job->target != NULL || restore_replaces_cluster(job))
         take_member_backup(job, &taken);
     buf_printf(&taken, "%s", taken.len > 0 ? "" : "its name");
     member_settings_announce(job->member, "%.*s", (int)taken.len,
@@ -118,8 +147,7 @@ static int take_member_flags(struct restore_job *job, const char *peer_urls,
 static int restore_one(const struct restore_job *job, struct errmsg *msg)
 {
     return job->target != NULL
-               ? backup_restore(&job->request, &job->options.backup,
-                                *job->target, msg)
+               ? backup_restore(&job->request, &job->backup, *job->target, msg)
                : snapshot_restore(&job->request, msg);
 }
 
@@ -179,10 +207,10 @@ static int restore_as_member(struct restore_job *job, struct errmsg *msg)
     const struct restore_request *request = &job->request;
     char *existing = file_nearest_existing(request->data_dir);
     struct errmsg why = {""};
-    int err = replaces_cluster(job) ? restore_whole_cluster(job, msg)
-                                    : restore_one_of_several(job, msg);
+    int err = restore_replaces_cluster(job) ? restore_whole_cluster(job, msg)
+                                            : restore_one_of_several(job, msg);
 
-    if (err == 0 && !is_from_flag(job->options.initial_cluster) &&
+    if (err == 0 && !flag_is_given(job->options->initial_cluster) &&
         job->member->config.n_members > 1) {
         (void)fflush(stdout);
         print_single_member_hint(job);
@@ -217,64 +245,52 @@ static int restore_with_settings(struct restore_job *job, struct errmsg *msg)
     return err;
 }
 
-static struct restore_job restore_job_of(const struct options *options,
-                                         const char *from)
+int restore_run_command(int (*run)(const struct invocation *call),
+                        const struct invocation *call,
+                        struct new_member_options *options)
 {
-    return (struct restore_job){.options = *options,
-                                .request = restore_request_of(options, from),
-                                .member = restore_find_member(options),
-                                .out = stdout};
+    char *data_dir;
+    int code;
+
+    if (!config_in_image(environ) ||
+        find_restored_member(call->member, options) != NULL)
+        return run(call);
+    data_dir = restore_data_dir(&(struct restore_request){
+        .name = options->name.text, .data_dir = options->dirs.data_dir});
+    options->dirs.data_dir = data_dir;
+    code = image_run_command(run, call, &options->dirs);
+    free(data_dir);
+    return code;
 }
 
-static int run_restore_job(struct restore_job *job)
+struct restore_job restore_job_of(const struct new_member_options *options,
+                                  const struct backup_options *backup,
+                                  const struct member_settings *member)
+{
+    return (struct restore_job){
+        .options = options,
+        .backup = *backup,
+        .request = {.name = options->name.text,
+                    .initial_cluster = options->initial_cluster.text,
+                    .initial_cluster_token =
+                        options->initial_cluster_token.text,
+                    .initial_advertise_peer_urls = options->peer_urls.text,
+                    .data_dir = options->dirs.data_dir,
+                    .wal_dir = options->dirs.wal_dir},
+        .member = find_restored_member(member, options),
+        .out = stdout};
+}
+
+int restore_run_job(struct restore_job *job)
 {
     struct errmsg msg = {""};
     int err;
 
-    if (job->options.drop_unlisted_members && !replaces_cluster(job))
+    if (job->options->drop_unlisted_members && !restore_replaces_cluster(job))
         return tool_misuse(
             "--drop-unlisted-members has no use here: only the restore for a "
             "member with --auto-rejoin replaces the cluster");
     err = job->member != NULL ? restore_with_settings(job, &msg)
                               : restore_one(job, &msg);
     return err < 0 ? tool_fail(&msg) : EXIT_OK;
-}
-
-int snapshot_restore_run(const struct options *options)
-{
-    struct restore_job job = restore_job_of(options, options->args[0]);
-
-    if ((options->bump_revision > 0) != options->mark_compacted)
-        return tool_misuse(
-            "--bump-revision and --mark-compacted must be used together");
-    if (options->backup.identity_files.count > 0 && !replaces_cluster(&job))
-        return tool_misuse(
-            "--backup-identity-file has no use here: only the restore for a "
-            "member with --auto-rejoin reads that member's backup");
-    return run_restore_job(&job);
-}
-
-int backup_restore_run(const struct options *options)
-{
-    struct restore_job job = restore_job_of(options, options->backup.url);
-    struct backup_target target;
-    struct errmsg msg = {""};
-    int code;
-
-    if (!print_knows_report(options->write_out))
-        return EXIT_BAD_USAGE;
-    if (flags_read_bump(options, &job.request.bump_revision, &msg) < 0 ||
-        location_read_target(options, &target, &msg) < 0)
-        return tool_misuse(msg.text);
-    job.target = &target;
-    if (strcmp(options->write_out, "json") == 0) {
-        job.request.report = json_object_new_object();
-        job.out = stderr;
-    }
-    code = run_restore_job(&job);
-    if (code == EXIT_OK && job.request.report != NULL)
-        backup_json_print(job.request.report);
-    else
-        json_object_put(job.request.report);
-    return code;
 }

@@ -4,10 +4,16 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/quote.h"
 #include "chorad/base/units.h"
+#include "chorad/codec.h"
 #include "chorad/member_status.h"
 #include "chorad/pki.h"
 
 #include <string.h>
+
+struct app_revoke_options {
+    bool check;
+    struct connection_options connection;
+};
 
 static bool is_own_user(struct app_session *s)
 {
@@ -105,21 +111,53 @@ static int check_revocation(struct app_session *s)
     return 0;
 }
 
-int application_revoke_run(const struct options *options)
+static int application_revoke_run(const struct invocation *call)
 {
-    return app_session_run(options, options->check ? check_revocation
-                                                   : revoke_application);
+    const struct app_revoke_options *options = call->options;
+
+    return app_session_run(call, &options->connection,
+                           options->check ? check_revocation
+                                          : revoke_application);
 }
 
+static const struct flag app_revoke_flags[] = {
+    {"check", FLAG_IN(app_revoke_options, check), NULL, NULL,
+     "Revoke nothing. Check that all members enforce the latest revocation."},
+    OWN_MEMBER_FLAG(app_revoke_options, connection),
+    CONNECTION_FLAGS(app_revoke_options, connection),
+    FLAGS_END,
+};
+
+static const char app_revoke_help[] =
+    "The members close their connections, and refuse them from now on. The\n"
+    "user keeps its permissions; \"chorad app renew\" issues new credentials.\n"
+    "Exit status: 0 all members enforce the revocation, 1 failure, 3 the\n"
+    "revocation is stored, but the command has printed a warning.";
+
+const struct command app_revoke_command = {
+    .name = "app revoke",
+    .args = "<name>",
+    .min_args = 1,
+    .max_args = 1,
+    .brief = "invalidate all of a user's certificates, passwords and logins",
+    .help = app_revoke_help,
+    .flags = app_revoke_flags,
+    .options_size = sizeof(struct app_revoke_options),
+    .run = application_revoke_run,
+};
+
 /* ---- remove ---- */
+
+struct app_remove_options {
+    struct connection_options connection;
+};
 
 /* Limits belong to prefixes, whose keys stay and which other applications may write. */
 static void print_remaining_limits(struct app_session *s,
                                    const struct app_grants *grants)
 {
     for (size_t i = 0; i < grants->count; i++) {
-        struct bytes key =
-            bytes_of(grants->items[i]->key.data, grants->items[i]->key.len);
+        struct bytes key = codec_bytes(grants->items[i]->key);
         uint64_t limit_bytes;
 
         if (admin_find_space_limit(&s->roles, key, &limit_bytes))
@@ -178,7 +216,31 @@ static int remove_application(struct app_session *s)
     return 0;
 }
 
-int application_remove_run(const struct options *options)
+static int application_remove_run(const struct invocation *call)
 {
-    return app_session_run(options, remove_application);
+    const struct app_remove_options *options = call->options;
+
+    return app_session_run(call, &options->connection, remove_application);
 }
+
+static const struct flag app_remove_flags[] = {
+    OWN_MEMBER_FLAG(app_remove_options, connection),
+    CONNECTION_FLAGS(app_remove_options, connection),
+    FLAGS_END,
+};
+
+static const char app_remove_help[] =
+    "Its keys and their limits stay, and so does a role that another user\n"
+    "has. Exit status: as for \"chorad app revoke\".";
+
+const struct command app_remove_command = {
+    .name = "app remove",
+    .args = "<name>",
+    .min_args = 1,
+    .max_args = 1,
+    .brief = "revoke an application, and delete its user and its role",
+    .help = app_remove_help,
+    .flags = app_remove_flags,
+    .options_size = sizeof(struct app_remove_options),
+    .run = application_remove_run,
+};
