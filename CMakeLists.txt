@@ -167,8 +167,10 @@ chorad_module(services_auth services_call PkgConfig::OPENSSL
   DIR services/auth HEADERS services/auth.h)
 chorad_module(services_admin services_call snapshot PkgConfig::OPENSSL
   DIR services/admin HEADERS services/admin.h)
+chorad_module(services_redirection services_kv services_watch services_admin
+  DIR services/redirection HEADERS services/redirection.h)
 chorad_module(services services_kv services_watch services_lease services_lock
-  services_auth services_admin services_trace)
+  services_auth services_admin services_redirection services_trace)
 chorad_module(gateway protojson websocket grpc http base proto)
 include(cmake/Openapi.cmake)
 chorad_module(routes gateway http node)

@@ -10,6 +10,7 @@
 #include "services/kv.h"
 #include "services/lease.h"
 #include "services/lock.h"
+#include "services/redirection.h"
 #include "services/report.h"
 #include "services/spans.h"
 #include "services/watch.h"
@@ -91,7 +92,7 @@ void services_close_local(void *ctx, void *arg)
 
 /* A member that has just restarted may not know its leader yet, or that it has
  * been promoted. Its calls therefore pass the gRPC server's leader and learner
- * checks, and admission.c repeats these checks while the calls wait. */
+ * checks, and redirection/new_calls.c repeats these checks while the calls wait. */
 static bool has_just_restarted(const struct node *node)
 {
     return node_startup_stage(node) == NODE_STARTING &&
@@ -139,6 +140,21 @@ const char *services_refusal(void *ctx)
     const struct services *services = ctx;
 
     return node_refusal(services->node);
+}
+
+bool services_admit(void *ctx, struct rpc_call *call)
+{
+    return redirection_admit_call(ctx, call);
+}
+
+void services_check_availability(struct services *services,
+                                 struct rpc_server *server)
+{
+    struct node_health health = node_health(services->node);
+
+    call_renew_tokens(services, server);
+    health_notify_watches(services->admin);
+    redirection_check_streams(&health, server);
 }
 
 void services_on_status(struct rpc_call *call, enum grpc_code code,

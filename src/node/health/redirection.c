@@ -1,15 +1,16 @@
 /* Decides which calls and streams a member redirects to the other members.
  *
- * The decision takes effect in these files:
+ * The decision takes effect in the folder api/services/redirection:
  *
- *   api/services/call_needs.c        classifies a new call by what it needs.
- *   api/services/admission.c         holds that call, and then refuses it.
- *   api/services/redirect_streams.c  ends open watches and lease renewals.
+ *   call_needs.c    classifies a new call by what it needs.
+ *   new_calls.c     holds that call, and then refuses it.
+ *   hold_time.c     chooses how long it is held.
+ *   open_streams.c  ends open watches and lease renewals.
  *
  * A member that stops or refuses all clients needs no decision. Its errors only have to
  * reach each client in a form that makes it try another member:
  *
- *   net/grpc/call.c                    sends the text after which the Go client retries.
+ *   net/grpc/redirect.c                sends the text after which the Go client retries.
  *   api/gateway/redirect_by_closing.c  closes the connection of an HTTP client. */
 #include "node/health.h"
 

@@ -1,5 +1,5 @@
 /* The plants in startup, repair, rejoin and recovery. Each was once a real fault. */
-#include "api/services/call_needs.h"
+#include "api/services/redirection/call_needs.h"
 #include "checks/exits.h"
 #include "chorad/base/file.h"
 #include "chorad/data_dir.h"

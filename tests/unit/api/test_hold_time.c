@@ -1,5 +1,5 @@
 /* Checks that the Go client's attempts at a refusing member last as long as on etcd. */
-#include "api/services/hold_time.h"
+#include "api/services/redirection/hold_time.h"
 
 #include "chorad/base/units.h"
 

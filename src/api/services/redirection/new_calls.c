@@ -6,7 +6,7 @@
  * All this happens before the call's handler runs. A refused call was therefore
  * never proposed, and a delayed call's permissions are checked after the
  * wait. */
-#include "chorad/services.h"
+#include "services/redirection.h"
 
 #include "call_needs.h"
 #include "hold_time.h"
@@ -218,9 +218,9 @@ static bool must_wait(const struct rpc_call *call, enum health_need need,
            !(need == NEED_LEADER && call->method->kind == RPC_BIDI);
 }
 
-bool services_admit(void *ctx, struct rpc_call *call)
+bool redirection_admit_call(const struct services *services,
+                            struct rpc_call *call)
 {
-    const struct services *services = ctx;
     struct node_health health = node_health(services->node);
     struct delayed_call *delayed;
     enum node_stage stage;
