@@ -74,7 +74,7 @@ chorad_module(cluster store raft json base PkgConfig::OPENSSL)
 chorad_module(alarm store proto base)
 chorad_module(credentials base HEADERS chorad/credentials.h chorad/certificate_table.h)
 chorad_module(auth credentials store json base PkgConfig::OPENSSL PkgConfig::CRYPT
-  HEADERS chorad/auth.h chorad/auth_lists.h)
+  HEADERS chorad/auth.h chorad/token_lists.h chorad/token_rules.h)
 chorad_module(request lease auth cluster raft codec)
 chorad_module(query request mvcc HEADERS chorad/query.h state/query/encode.h
   state/query/txn_remainders.h state/query/view.h)

@@ -165,7 +165,7 @@ bool auth_password_matches(struct bytes hash, struct bytes password);
 int auth_password_of(struct auth *auth, struct bytes name, struct buf *hash,
                      uint64_t *rev);
 
-/* ---- tokens -------------------------------------------------------------- */
+/* ---- tokens: see chorad/token_rules.h ---- */
 
 /* Returns true for JWT: the member that received the request signs the token. Simple
  * tokens are issued through the Raft log instead. */

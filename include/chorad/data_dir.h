@@ -4,7 +4,7 @@
  *   member/
  *     kv/                  the store (chorad/store.h) and its index checkpoint
  *       identity           a copy of wal/identity
- *       tokens             digests of simple tokens (chorad/auth_lists.h)
+ *       tokens             digests of simple tokens (chorad/token_lists.h)
  *       has-snap           snap/README has been written
  *     kv.new/              the store that a snapshot install or a repair is building
  *     kv.damaged/          the store that the latest repair replaced

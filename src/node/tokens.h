@@ -1,23 +1,14 @@
 /* Keeps a simple token valid at every member while it is used at any, and across
- * restarts. Each member pulls lists of changed tokens (chorad/auth_lists.h) from the
- * others, and saves its own in a file. */
+ * restarts. Each member pulls lists of changed tokens (chorad/token_lists.h) from the
+ * others, and saves its own in a file. chorad/token_rules.h states the whole rule. */
 #ifndef CHORAD_NODE_TOKENS_H
 #define CHORAD_NODE_TOKENS_H
 
-#include "chorad/auth_lists.h"
-#include "chorad/base/units.h"
+#include "chorad/token_lists.h"
+#include "chorad/token_rules.h"
 #include "node/remote.h"
 
 #include <pthread.h>
-
-/* Returns the time between two pulls from a member, and between two saves. A member that
- * fails takes the uses of at most this time with it. */
-static inline uint64_t tokens_interval_ns(const struct auth *auth)
-{
-    uint64_t interval_ns = auth_token_ttl_ns(auth) / 8;
-
-    return interval_ns < NS_PER_S ? interval_ns : NS_PER_S;
-}
 
 /* ---- hashed_login.c: loop thread only ---- */
 

@@ -1,8 +1,8 @@
 /* Merges the input as a peer's list of tokens, as a file, and as the list in a frame with a
  * valid checksum. The member must then make lists that it can read itself. */
-#include "chorad/auth_lists.h"
 #include "chorad/base/be.h"
 #include "chorad/base/crc32c.h"
+#include "chorad/token_lists.h"
 #include "fuzz_store.h"
 #include "state/auth/internal.h"
 #include "state/auth/tokens.h"

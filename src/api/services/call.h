@@ -180,6 +180,8 @@ int call_identify_for_check(const struct rpc_call *call, struct auth_who *who);
 bool call_require_user(struct rpc_call *call);
 bool call_require_root(struct rpc_call *call);
 
+/* ---- tokens.c: unknown tokens, and those of open calls ---- */
+
 /* Runs before the handler. False: the call's token is unknown, so the call waits until
  * this member has applied the entry that issued it, and has asked the other members. */
 bool call_admit(struct rpc_call *call);

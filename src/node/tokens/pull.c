@@ -7,9 +7,6 @@
 
 #include <stdlib.h>
 
-/* A wait ignores a member that has not responded for this long. */
-#define SILENT_NS (500 * NS_PER_MS)
-#define TOKEN_WAIT_NS (3 * NS_PER_S)
 /* Any client can send unknown tokens, so its effect is limited. */
 #define TOKEN_WAITS_MAX 10000
 #define EARLY_PULLS_PER_TICK 16
@@ -81,7 +78,7 @@ static uint64_t token_waits_settled_ns(const struct token_pulls *pulls,
                                   : source->settled_ns;
         bool is_silent =
             source->has_failed || !may_pull_from(source) ||
-            (source->is_asking && now_ns > source->asked_ns + SILENT_NS);
+            (source->is_asking && now_ns > source->asked_ns + TOKEN_SILENT_NS);
 
         if (!is_silent && settled_ns < all_ns)
             all_ns = settled_ns;

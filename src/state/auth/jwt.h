@@ -48,7 +48,7 @@ int jwt_make_signature(const struct jwt *jwt, struct bytes message,
 bool jwt_check_signature(const struct jwt *jwt, struct bytes message,
                          struct bytes signature);
 
-/* ---- claims.c: pure ---- */
+/* ---- jwt_claims.c: pure ---- */
 
 struct jwt_claims {
     struct auth_who who;

@@ -6,7 +6,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 #include "internal.h"
-#include "simple.h"
+#include "simple_tokens.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
-/* Declares the token types. */
+/* Declares the token types. chorad/token_rules.h states when a token is valid. */
 #ifndef CHORAD_AUTH_TOKENS_H
 #define CHORAD_AUTH_TOKENS_H
 
 #include "chorad/auth.h"
-#include "chorad/auth_lists.h"
+#include "chorad/token_lists.h"
 
-/* ---- simple.c: tokens that every member keeps in memory ---- */
+/* ---- simple_tokens.c: tokens that every member keeps in memory ---- */
 
 /* A simple token has the form
  *

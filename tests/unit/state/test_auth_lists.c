@@ -1,7 +1,7 @@
 /* Tests the lists in which simple tokens reach other members and the next startup. */
-#include "chorad/auth_lists.h"
 #include "chorad/base/check.h"
-#include "state/auth/simple.h"
+#include "chorad/token_lists.h"
+#include "state/auth/simple_tokens.h"
 #include "test_auth.h"
 #include <stdio.h>
 

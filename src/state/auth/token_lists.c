@@ -1,12 +1,12 @@
 /* Encodes and merges lists of simple tokens, and the frames that hold them in a file. */
 #include "internal.h"
 
-#include "chorad/auth_lists.h"
 #include "chorad/base/be.h"
 #include "chorad/base/crc32c.h"
 #include "chorad/base/pb.h"
 #include "chorad/base/units.h"
-#include "simple.h"
+#include "chorad/token_lists.h"
+#include "simple_tokens.h"
 
 #define LIST_VERSION 1
 #define VARINT_MAX_BYTES ((size_t)10)

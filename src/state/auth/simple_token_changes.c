@@ -1,5 +1,5 @@
 /* Orders simple tokens by their latest change, and lists those that have changed. */
-#include "simple.h"
+#include "simple_tokens.h"
 
 #include "chorad/base/check.h"
 

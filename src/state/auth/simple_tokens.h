@@ -1,11 +1,11 @@
-/* Defines the table of simple tokens, which simple.c and simple_changes.c share.
+/* Defines the table of simple tokens, which simple_tokens.c and simple_token_changes.c share.
  *
  * The table holds the SHA-256 digest of each token, never its text. A token is in a hash
  * table, and in an array that is ordered by its latest change: its login, a use, or a
  * renewal by another member. A reader of the array therefore needs only the number of the
  * last change that it has seen. The order is also roughly that of expiry. */
-#ifndef CHORAD_AUTH_SIMPLE_H
-#define CHORAD_AUTH_SIMPLE_H
+#ifndef CHORAD_AUTH_SIMPLE_TOKENS_H
+#define CHORAD_AUTH_SIMPLE_TOKENS_H
 
 #include "tokens.h"
 
@@ -48,7 +48,7 @@ struct simple_tokens {
     uint64_t last_change;
 };
 
-/* ---- simple_changes.c: the caller has locked the array ---- */
+/* ---- simple_token_changes.c: the caller has locked the array ---- */
 
 /* Moves the token to the end of the array, or adds it there if its `change` is 0. */
 void token_changes_add(struct simple_tokens *tokens, struct token *token);

@@ -17,8 +17,8 @@
  *
  * A u64 is big-endian and a u32 little-endian. All functions need simple tokens
  * (auth_token_ttl_ns), and do no I/O. */
-#ifndef CHORAD_AUTH_LISTS_H
-#define CHORAD_AUTH_LISTS_H
+#ifndef CHORAD_TOKEN_LISTS_H
+#define CHORAD_TOKEN_LISTS_H
 
 #include "chorad/auth.h"
 

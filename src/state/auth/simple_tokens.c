@@ -1,5 +1,5 @@
-/* Adds, finds, renews and removes simple tokens; simple.h describes the table. */
-#include "simple.h"
+/* Adds, finds, renews and removes simple tokens; simple_tokens.h describes the table. */
+#include "simple_tokens.h"
 
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
