@@ -61,11 +61,6 @@ static inline ProtobufCBinaryData audit_binary(struct bytes bytes)
     return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.data};
 }
 
-static inline struct bytes audit_bytes(ProtobufCBinaryData data)
-{
-    return bytes_of(data.len > 0 ? data.data : (const uint8_t *)"", data.len);
-}
-
 static inline int64_t audit_position(const Chorad__AuditRecord *record)
 {
     return record->revision != 0 ? record->revision : record->after_revision;

@@ -149,7 +149,7 @@ void auditor_serve_search(struct auditor *auditor,
     if (own->asked == NULL || own->asked->query == NULL)
         status = 400;
     else if (!standing_is_members_identity(auditor->members->standing,
-                                           audit_bytes(own->asked->identity)))
+                                           codec_bytes(own->asked->identity)))
         status = 403;
     else if (count_own_searches(auditor) >= OWN_SEARCHES_MAX)
         status = 503;
