@@ -31,10 +31,13 @@
 /* Return the path of a .snap file or of a received database. The caller frees it. */
 char *etcd_files_snap_path(const char *snap_dir, struct wal_position snapshot);
 char *etcd_files_received_path(const char *data_dir, uint64_t index);
-bool etcd_files_has_received(const char *data_dir);
-/* Finds the .snap file with the highest index below `before`. Returns false if there is none. */
-bool etcd_files_find_snap(const char *snap_dir, uint64_t before,
-                          struct wal_position *best);
+/* Finds out whether there is a received database. Fails if the directory cannot be read. */
+int etcd_files_find_received(const char *data_dir, bool *found,
+                             struct errmsg *msg);
+/* Finds the .snap file with the highest index below `before`, and zeroes *best if there is
+ * none. Fails if the directory cannot be read. */
+int etcd_files_find_snap(const char *snap_dir, uint64_t before,
+                         struct wal_position *best, struct errmsg *msg);
 /* Returns the path of `name`, or of "<name>.N" if that is taken. */
 struct data_path etcd_files_unused_path(const char *data_dir, const char *name);
 

@@ -17,6 +17,7 @@ struct import {
     struct wal_contents log;
     struct database db;
     struct leftover own; /* etcd's own database */
+    bool has_received;   /* there is a database that a leader has sent */
 };
 
 /* ---- reading the existing state ---- */
@@ -121,14 +122,15 @@ static int import_database(struct import *t, const struct import_config *config,
 /* An etcd that exited before it created a WAL, for example because of a wrong
  * initial cluster, leaves an empty database. *unused is then set, and this
  * startup counts as the first. */
-static int check_unused_database(const struct import_config *config,
-                                 bool *unused, struct errmsg *msg)
+static int check_unused_database(const struct import *t, bool *unused,
+                                 struct errmsg *msg)
 {
+    const struct import_config *config = t->config;
     bool has_log;
     int err = wal_exists(config->wal_dir, &has_log, msg);
 
     *unused = false;
-    if (err < 0 || has_log || etcd_files_has_received(config->data_dir))
+    if (err < 0 || has_log || t->has_received)
         return err;
     return import_db_unused(config, unused, msg);
 }
@@ -136,11 +138,9 @@ static int check_unused_database(const struct import_config *config,
 static int import_first(struct import *t, struct errmsg *msg)
 {
     bool unused = false;
-    int err =
-        t->own.exists ? check_unused_database(t->config, &unused, msg) : 0;
+    int err = t->own.exists ? check_unused_database(t, &unused, msg) : 0;
 
-    if (err < 0 || unused ||
-        (!t->own.exists && !etcd_files_has_received(t->config->data_dir)))
+    if (err < 0 || unused || (!t->own.exists && !t->has_received))
         return err;
     err = read_log(t, msg);
     if (err == 0)
@@ -179,7 +179,7 @@ static int import_if_store_is_behind(struct import *t, struct errmsg *msg)
     if (leftover_is_foreign(&t->own, index))
         return leftover_refuse(config.data_dir, msg);
     is_own_newer = t->own.info.index > index;
-    if (!is_own_newer && !etcd_files_has_received(config.data_dir))
+    if (!is_own_newer && !t->has_received)
         return 0;
     err = read_log(t, msg);
     if (err == 0 && is_own_newer &&
@@ -199,8 +199,7 @@ static int import_beside_store(struct import *t, struct errmsg *msg)
 {
     int err = leftover_has_changed(&t->own) ? read_log(t, msg) : 0;
 
-    if (err < 0 ||
-        (!t->own.exists && !etcd_files_has_received(t->config->data_dir)))
+    if (err < 0 || (!t->own.exists && !t->has_received))
         return err;
     return etcd_has_returned(t->config->data_dir, &t->own, &t->log)
                ? import_again(t, msg)
@@ -226,6 +225,9 @@ static int import_if_needed(struct import *t, struct errmsg *msg)
         leftover_reveal(t->config->data_dir);
     if (err == 0)
         err = leftover_read(t->config->data_dir, &t->own, msg);
+    if (err == 0)
+        err = etcd_files_find_received(t->config->data_dir, &t->has_received,
+                                       msg);
     if (err == 0)
         err = has_store ? import_beside_store(t, msg) : import_first(t, msg);
     if (err == 0 && t->db.path != NULL)

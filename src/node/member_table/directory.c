@@ -118,10 +118,10 @@ static int gather_v2_store(const struct member_table_directory *d, bool older,
     struct wal_position start = {.index = newest + 1};
 
     while (start.index > 0) {
-        int err;
+        int err = etcd_files_find_snap(dir.text, start.index, &start, msg);
 
-        if (!etcd_files_find_snap(dir.text, start.index, &start))
-            start = (struct wal_position){0};
+        if (err < 0)
+            return err;
         if (!older && start.index != newest)
             return 0;
         err = gather_from(d, start, evidence, msg);

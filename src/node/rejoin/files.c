@@ -7,13 +7,13 @@
 #include "internal.h"
 #include "state.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
 #include "chorad/data_dir.h"
 #include "chorad/etcd_files.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -111,19 +111,17 @@ static int move_entry(const char *dir, const char *name, struct errmsg *msg)
  * point, which cannot be renamed. */
 static int move_wal_files(const char *path, struct errmsg *msg)
 {
-    DIR *dir = opendir(path);
-    const struct dirent *entry;
-    int err = 0;
+    struct dir_list list;
+    int err = dir_list_read(&list, path, msg);
 
-    if (dir == NULL)
-        return err_errno(msg, errno, "reading %s", path);
-    for (errno = 0; err == 0 && (entry = readdir(dir)) != NULL; errno = 0)
-        if (strstr(entry->d_name, ".wal") != NULL ||
-            strcmp(entry->d_name, DATA_NAME_IDENTITY) == 0)
-            err = move_entry(path, entry->d_name, msg);
-    if (err == 0 && errno != 0)
-        err = err_errno(msg, errno, "reading %s", path);
-    (void)closedir(dir);
+    for (size_t i = 0; i < list.count && err == 0; i++) {
+        const char *name = list.entries[i].name;
+
+        if (strstr(name, ".wal") != NULL ||
+            strcmp(name, DATA_NAME_IDENTITY) == 0)
+            err = move_entry(path, name, msg);
+    }
+    dir_list_close(&list);
     return err;
 }
 

@@ -3,10 +3,10 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/dir_list.h"
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
 #include "chorad/etcd_files.h"
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -26,22 +26,24 @@ struct purge {
  * behind. */
 static void purge_images(const struct snapshotter *snapshotter, uint64_t before)
 {
-    DIR *dir = opendir(snapshotter->dir);
-    const struct dirent *entry;
+    struct dir_list list;
+    struct errmsg msg;
 
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
+    if (dir_list_read_if_exists(&list, snapshotter->dir, &msg) < 0)
+        log_warn("failed to look for old snapshots",
+                 LOG_STR("error", msg.text));
+    for (size_t i = 0; i < list.count; i++) {
+        const char *name = list.entries[i].name;
         uint64_t index;
         char rest[16];
 
-        if (sscanf(entry->d_name, "%16" SCNx64 "%15s", &index, rest) == 2 &&
+        if (sscanf(name, "%16" SCNx64 "%15s", &index, rest) == 2 &&
             strcmp(rest, ".snap.db") == 0 && index < before &&
-            unlinkat(dirfd(dir), entry->d_name, 0) != 0)
-            log_warn("failed to remove an old snapshot",
-                     LOG_STR("path", entry->d_name),
+            unlink(data_path(snapshotter->dir, name).text) != 0)
+            log_warn("failed to remove an old snapshot", LOG_STR("path", name),
                      LOG_STR("error", strerror(errno)));
     }
-    if (dir != NULL)
-        CHECK(closedir(dir) == 0);
+    dir_list_close(&list);
 }
 
 /* Runs on a worker, because removing a file waits until the file system has

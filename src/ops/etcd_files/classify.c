@@ -86,16 +86,21 @@ static void find_leftover(const char *data_dir, struct leftover *db)
         (void)find_named(data_dir, DATA_ETCD_DB, db);
 }
 
-static bool is_failed_rebuild(const char *data_dir, const struct leftover *db)
+static int find_failed_rebuild(const char *data_dir, struct leftover *db,
+                               struct errmsg *msg)
 {
     struct leftover stale = {.note = db->note};
     struct wal_position snap;
+    int err;
 
-    return db->is_readable && !db->is_empty && !db->is_snapshot &&
-           db->info.index < db->note.index &&
-           !etcd_files_find_snap(data_path(data_dir, DATA_SNAP).text,
-                                 UINT64_MAX, &snap) &&
-           find_noted_stale(data_dir, &stale);
+    if (!db->is_readable || db->is_empty || db->is_snapshot ||
+        db->info.index >= db->note.index)
+        return 0;
+    err = etcd_files_find_snap(data_path(data_dir, DATA_SNAP).text, UINT64_MAX,
+                               &snap, msg);
+    db->is_failed_rebuild =
+        err == 0 && snap.index == 0 && find_noted_stale(data_dir, &stale);
+    return err;
 }
 
 int leftover_read(const char *data_dir, struct leftover *db, struct errmsg *msg)
@@ -123,8 +128,7 @@ int leftover_read(const char *data_dir, struct leftover *db, struct errmsg *msg)
     db->file_bytes = (uint64_t)st.st_size;
     db->is_readable = etcd_file_read(path.text, &db->info, &db->is_empty);
     db->is_snapshot = snapshot_has_sum(db->file_bytes) && !is_noted_file(db);
-    db->is_failed_rebuild = is_failed_rebuild(data_dir, db);
-    return 0;
+    return find_failed_rebuild(data_dir, db, msg);
 }
 
 /* etcd 3.4 raises the index only when it writes a key, but every version commits a

@@ -189,10 +189,10 @@ static int read_from_snap_file(const struct etcd_return *watch,
 
     while (start.index > 0) {
         struct wal_options options = {.tail_only = true};
-        int err;
+        int err = etcd_files_find_snap(dir.text, start.index, &start, &msg);
 
-        if (!etcd_files_find_snap(dir.text, start.index, &start))
-            start.index = 0;
+        if (err < 0)
+            return err;
         /* A limit of 0 would be none. */
         options.snapshot_limit = start.index > 0 ? start.index : 1;
         err = wal_read(wal_dir, &options, log, &msg);

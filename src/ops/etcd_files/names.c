@@ -1,8 +1,8 @@
 /* Builds and recognizes the names of the files in member/snap. */
 #include "internal.h"
 
+#include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
-#include <dirent.h>
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -48,25 +48,22 @@ static bool parse_snap_name(const char *text, struct wal_position *name)
 
 /* The term is ignored, because snapshots are of committed entries, and each index has only one
  * of those. */
-bool etcd_files_find_snap(const char *snap_dir, uint64_t before,
-                          struct wal_position *best)
+int etcd_files_find_snap(const char *snap_dir, uint64_t before,
+                         struct wal_position *best, struct errmsg *msg)
 {
-    DIR *d = opendir(snap_dir);
-    const struct dirent *entry;
-    bool found = false;
+    struct dir_list list;
+    int err = dir_list_read_if_exists(&list, snap_dir, msg);
 
-    while (d != NULL && (entry = readdir(d)) != NULL) {
+    *best = (struct wal_position){0};
+    for (size_t i = 0; i < list.count; i++) {
         struct wal_position name;
 
-        if (!parse_snap_name(entry->d_name, &name) || name.index >= before ||
-            (found && name.index <= best->index))
-            continue;
-        *best = name;
-        found = true;
+        if (parse_snap_name(list.entries[i].name, &name) &&
+            name.index < before && name.index > best->index)
+            *best = name;
     }
-    if (d != NULL)
-        (void)closedir(d);
-    return found;
+    dir_list_close(&list);
+    return err;
 }
 
 char *etcd_files_received_path(const char *data_dir, uint64_t index)
@@ -76,17 +73,18 @@ char *etcd_files_received_path(const char *data_dir, uint64_t index)
 
 /* Checking the name is enough, because etcd gives a received database this name
  * only when all of it is on disk. */
-bool etcd_files_has_received(const char *data_dir)
+int etcd_files_find_received(const char *data_dir, bool *found,
+                             struct errmsg *msg)
 {
-    DIR *d = opendir(data_path(data_dir, DATA_SNAP).text);
-    const struct dirent *entry;
-    bool found = false;
+    struct dir_list list;
+    int err = dir_list_read_if_exists(&list,
+                                      data_path(data_dir, DATA_SNAP).text, msg);
 
-    while (d != NULL && !found && (entry = readdir(d)) != NULL)
-        found = etcd_file_kind(entry->d_name) == ETCD_FILE_RECEIVED;
-    if (d != NULL)
-        (void)closedir(d);
-    return found;
+    *found = false;
+    for (size_t i = 0; i < list.count; i++)
+        *found |= etcd_file_kind(list.entries[i].name) == ETCD_FILE_RECEIVED;
+    dir_list_close(&list);
+    return err;
 }
 
 struct data_path etcd_files_unused_path(const char *data_dir, const char *name)

@@ -76,6 +76,24 @@ static void a_newer_database_is_not_overlooked(void **state)
     assert_read_error(snap_dir_check_older("d/" DATA_SNAP, NULL, 1, &msg));
 }
 
+/* Without these files, a member would start from older data, or from none. */
+static void snapshots_of_etcd_are_not_overlooked(void **state)
+{
+    struct wal_position snap;
+    bool found;
+
+    (void)state;
+    put_file("d/" DATA_SNAP, "0000000000000009.snap.db");
+    put_file("d/" DATA_SNAP, "0000000000000002-0000000000000009.snap");
+    assert_int_equal(etcd_files_find_received("d", &found, &msg), 0);
+    assert_true(found);
+    assert_int_equal(etcd_files_find_snap("d/" DATA_SNAP, 10, &snap, &msg), 0);
+    assert_int_equal(snap.index, 9);
+    readdir_fail_after("d/" DATA_SNAP, 0);
+    assert_read_error(etcd_files_find_received("d", &found, &msg));
+    assert_read_error(etcd_files_find_snap("d/" DATA_SNAP, 10, &snap, &msg));
+}
+
 static bool count_object(void *arg, const struct objstore_entry *entry)
 {
     (void)entry;
@@ -150,6 +168,7 @@ int main(void)
         DIR_TEST(an_interrupted_restore_is_not_overlooked),
         DIR_TEST(no_part_of_a_directory_is_moved),
         DIR_TEST(a_newer_database_is_not_overlooked),
+        DIR_TEST(snapshots_of_etcd_are_not_overlooked),
         DIR_TEST(a_backup_is_not_listed_in_part),
         DIR_TEST(rotated_logs_are_not_listed_in_part),
         DIR_TEST(a_removal_names_the_read_error),
