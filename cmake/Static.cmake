@@ -49,7 +49,7 @@ add_dependencies(chorad_static chorad static_curl)
 target_link_libraries(chorad_static PRIVATE chorad_commit -Wl,--start-group ${archives}
   static_wslay ${curl_archive} ${UV_ARCHIVE} -lgrpc -lgpr -laddress_sorting -lupb -lre2 -lcares
   -lprotobuf-c -lnghttp2 -llmdb -ljson-c -lyaml -lssl -lcrypto -lz -lzstd -lexpat -lpcre2-8
-  -lsodium -lcrypt -lhttp_parser ${newest_cxx_archive} -lresolv -lm -Wl,--end-group)
+  -lsodium -lcrypt -l${HTTP1_LIBRARY_NAME} ${newest_cxx_archive} -lresolv -lm -Wl,--end-group)
 # The map names the archives whose licences the tarball must include. src/main/static/host.c
 # replaces _dl_open.
 target_link_options(chorad_static PRIVATE -static-pie -s -Wl,-z,relro,-z,now,--gc-sections

@@ -116,7 +116,7 @@ static int on_response_head(void *arg)
     struct slot *slot = arg;
     struct exchange *x = slot->x;
 
-    x->status = slot->reader.parser.status_code;
+    x->status = slot->reader.status;
     if (!wire_parse_id(http1_value(&slot->reader, WIRE_CLUSTER_ID),
                        &x->cluster_id))
         x->cluster_id = 0;
@@ -298,7 +298,7 @@ static void start_on_new(struct conn_pool *pool, struct exchange *x)
     slot->pool = pool;
     slot->x = x;
     x->slot = slot;
-    http1_reader_init(&slot->reader, HTTP_RESPONSE, &slot_wire_events, slot);
+    http1_reader_init(&slot->reader, HTTP1_RESPONSE, &slot_wire_events, slot);
     slot->next = pool->slots;
     pool->slots = slot;
     pool->slot_count++;

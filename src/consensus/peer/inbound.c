@@ -132,7 +132,7 @@ static void add_inbound(struct peers *peers, struct conn *conn)
     inbound = mem_zalloc(sizeof(*inbound));
     inbound->peers = peers;
     inbound->conn = conn;
-    http1_reader_init(&inbound->reader, HTTP_REQUEST, NULL, inbound);
+    http1_reader_init(&inbound->reader, HTTP1_REQUEST, NULL, inbound);
     list_add(&inbound->peers->inbound, &inbound->link);
     peers->inbound_count++;
     begin_request(inbound);
@@ -170,8 +170,7 @@ static int on_inbound_head(void *arg)
     /* An HTTP/1.0 client gets no "100 Continue", because it would treat that as
      * the final response. */
     if (http1_value(&inbound->reader, WIRE_EXPECT)[0] != '\0' &&
-        inbound->reader.parser.http_minor > 0 &&
-        http1_has_body(&inbound->reader)) {
+        inbound->reader.minor > 0 && http1_has_body(&inbound->reader)) {
         static char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
         uv_buf_t piece = uv_buf_init(go_on, sizeof(go_on) - 1);
         (void)conn_write(inbound->conn, &piece, 1);

@@ -176,7 +176,7 @@ static int on_stream_head(void *arg)
     uint64_t origin;
 
     reader->text.len = 0;
-    if (reader->reader.parser.status_code != 200)
+    if (reader->reader.status != 200)
         return 0;
     reader->verdict = peers_admit(peer->peers, peer->id, &reader->reader);
     if (reader->verdict != PEERS_ACCEPT)
@@ -252,7 +252,7 @@ static void end_without_stream(struct stream_reader *reader)
 {
     struct peer *peer = reader->peer;
     const struct peers_config *config = &peer->peers->config;
-    unsigned status = reader->reader.parser.status_code;
+    unsigned status = reader->reader.status;
     char why[160];
     int len = (int)reader->text.len;
 
@@ -392,7 +392,7 @@ static void on_stream_reader_dialed(void *arg, struct conn *conn,
                                    .raft_to = peer->id,
                                    .body_len = WIRE_NO_BODY};
     reader->conn = conn;
-    http1_reader_init(&reader->reader, HTTP_RESPONSE, &reader_wire_events,
+    http1_reader_init(&reader->reader, HTTP1_RESPONSE, &reader_wire_events,
                       reader);
     frame_reader_init(&reader->frames, reader->kind, peers->self.member_id,
                       peer->id);

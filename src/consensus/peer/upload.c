@@ -192,7 +192,7 @@ static const struct http1_events upload_wire_events = {
 
 static void after_upload(struct upload *u)
 {
-    unsigned status = u->reader.parser.status_code;
+    unsigned status = u->reader.status;
     struct errmsg msg;
 
     /* A success response is invalid before the whole image has been sent. */
@@ -422,7 +422,7 @@ void peers_send_snapshot(struct peers *peers, struct raft_message *message,
     metric_add(u->metrics.inflight, 1);
     put_snapshot_message(&u->head, message);
     raft_message_close(message);
-    http1_reader_init(&u->reader, HTTP_RESPONSE, &upload_wire_events, u);
+    http1_reader_init(&u->reader, HTTP1_RESPONSE, &upload_wire_events, u);
     u->source =
         (struct source){.got = on_got, .freed = on_source_freed, .arg = u};
     source_open(&u->source, &peers->net, fd, u->room + WIRE_CHUNK_HEAD);

@@ -74,8 +74,7 @@ static void put_status_line(struct buf *out, const struct wire_identity *self,
                "HTTP/1.1 %u %s\r\n"
                "Date: %s\r\n"
                "X-Etcd-Cluster-Id: %" PRIx64 "\r\n",
-               status, http_status_str((enum http_status)status), date,
-               self->cluster_id);
+               status, http1_reason(status), date, self->cluster_id);
 }
 
 void wire_put_response(struct buf *out, const struct wire_identity *self,

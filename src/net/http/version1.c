@@ -106,7 +106,7 @@ static void *talk_open(struct connection *connection, void *arg)
     t->x.connection = connection;
     t->x.secure = connection_is_secure(connection);
     t->connection = connection;
-    http1_reader_init(&t->reader, HTTP_REQUEST, &talk_events, t);
+    http1_reader_init(&t->reader, HTTP1_REQUEST, &talk_events, t);
     talk_time_open(t);
     talk_wait(t, IDLE_NS);
     return t;

@@ -2,7 +2,6 @@
  * names are capitalized as in Go's net/http. */
 #include "internal.h"
 
-#include <http_parser.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -54,14 +53,12 @@ static void add_field(struct head_text *h, const char *name, const char *value)
 static void add_status(struct head_text *h, const struct head1 *head)
 {
     unsigned status = head->response->status;
-    const char *reason = http_status_str((enum http_status)status);
+    const char *reason = http1_reason(status);
     char unknown[32];
     char number[] = {(char)('0' + status / 100), (char)('0' + status / 10 % 10),
                      (char)('0' + status % 10), ' '};
 
-    if (status == 413)
-        reason = "Request Entity Too Large";
-    if (reason[0] == '<') {
+    if (reason[0] == '\0') {
         (void)snprintf(unknown, sizeof(unknown), "status code %u", status);
         reason = unknown;
     }

@@ -92,21 +92,20 @@ void talk_release_body(struct talk *t)
 static int on_talk_head(void *arg)
 {
     struct talk *t = arg;
-    const http_parser *parser = &t->reader.parser;
     bool has_body = http1_has_body(&t->reader);
-    bool chunked = (parser->flags & F_CHUNKED) != 0;
+    bool has_length = has_body && !t->reader.chunked;
 
     t->state = SERVING;
     t->unwanted = 0;
     t->continued = false;
-    t->expects = has_body && parser->http_minor > 0 &&
+    t->expects = has_body && t->reader.minor > 0 &&
                  http1_value(&t->reader, "expect")[0] != '\0';
     /* Reset the service, because the previous request may have been handed
      * over. */
     t->x.service = t->service;
-    if (!exchange_begin(
-            &t->x, http1_method(&t->reader), http1_target(&t->reader),
-            chunked || !has_body ? UINT64_MAX : parser->content_length)) {
+    if (!exchange_begin(&t->x, http1_method(&t->reader),
+                        http1_target(&t->reader),
+                        has_length ? t->reader.left : UINT64_MAX)) {
         t->reader.fault = &bad_target;
         return ERR_MALFORMED;
     }
@@ -166,20 +165,6 @@ static void refuse_talk(struct talk *t, const struct http1_fault *fault)
     talk_finish(t);
 }
 
-/* Returns the error text for a malformed body. The texts come from Go's chunked
- * reader. */
-static const char *body_fault(const struct talk *t)
-{
-    switch (HTTP_PARSER_ERRNO(&t->reader.parser)) {
-    case HPE_INVALID_CHUNK_SIZE:
-        return "invalid byte in chunk length";
-    case HPE_INVALID_CONTENT_LENGTH:
-        return "http chunk length too large";
-    default:
-        return "malformed chunked encoding";
-    }
-}
-
 static void reading_failed(struct talk *t)
 {
     bool known = t->x.method != NULL;
@@ -190,11 +175,11 @@ static void reading_failed(struct talk *t)
      * connection closes after that response. */
     if (t->state == SENDING || (known && !t->x.taken))
         return;
-    if (known && exchange_cut(&t->x, body_fault(t)))
+    if (known && exchange_cut(&t->x, http1_body_error(&t->reader)))
         return;
     if (known && t->x.begun)
         http_abort(&t->x);
-    else if (t->reader.text.len > 0)
+    else if (http1_is_request(&t->reader))
         refuse_talk(t, t->reader.fault);
     else
         /* Input without even a method and a target is not HTTP, and gets no

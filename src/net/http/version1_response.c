@@ -2,17 +2,21 @@
 #include "internal.h"
 
 #include <stdio.h>
+#include <string.h>
+
+static bool is_connect(const struct http1_reader *reader)
+{
+    return strcmp(http1_method(reader), "CONNECT") == 0;
+}
 
 /* True if another parser could place the end of the request elsewhere, and so
- * misread the bytes that follow. http_parser ignores the body of a CONNECT
+ * misread the bytes that follow. The reader ignores the body of a CONNECT
  * request, whatever its length, and HTTP/1.0 has no transfer codings (RFC 9112,
  * 6.1). */
 static bool is_end_disputed(const struct http1_reader *reader)
 {
-    const http_parser *parser = &reader->parser;
-
-    return (parser->method == HTTP_CONNECT && http1_has_body(reader)) ||
-           (parser->http_minor == 0 && (parser->flags & F_CHUNKED) != 0);
+    return (is_connect(reader) && http1_has_body(reader)) ||
+           (reader->minor == 0 && reader->chunked);
 }
 
 /* True if the connection must close after the response. An unread rest of the
@@ -20,15 +24,13 @@ static bool is_end_disputed(const struct http1_reader *reader)
  * UNWANTED_MAX or the client may never send it. */
 static bool talk_closes(const struct talk *t)
 {
-    bool chunked = (t->reader.parser.flags & F_CHUNKED) != 0;
-
     if (!t->reader.keep_alive || t->draining || t->broken ||
         is_end_disputed(&t->reader))
         return true;
     if (!talk_has_more(t))
         return false;
     return t->expects || t->ended || t->unwanted > UNWANTED_MAX ||
-           (!chunked && t->reader.parser.content_length > UNWANTED_MAX);
+           (!t->reader.chunked && t->reader.left > UNWANTED_MAX);
 }
 
 static void put_talk_head(struct talk *t, const struct http_response *response,
@@ -37,7 +39,7 @@ static void put_talk_head(struct talk *t, const struct http_response *response,
     struct head1 head = {
         .x = &t->x,
         .response = response,
-        .minor = t->reader.parser.http_minor,
+        .minor = t->reader.minor,
         .streams = streams,
         .upgrades = t->next != NULL,
     };
@@ -92,7 +94,7 @@ static void send_http1_part(struct http_exchange *x, struct bytes part)
     char size[24];
 
     talk_begin_output(t);
-    if (t->reader.parser.http_minor == 0) {
+    if (t->reader.minor == 0) {
         connection_put(t->connection, part.data, part.len);
         return;
     }
@@ -107,7 +109,7 @@ static void end_http1_stream(struct http_exchange *x)
     struct talk *t = talk_of(x);
 
     talk_begin_output(t);
-    if (!x->bodiless && t->reader.parser.http_minor > 0)
+    if (!x->bodiless && t->reader.minor > 0)
         head1_put_end(t->connection, x);
     response_is_whole(t);
 }
@@ -134,8 +136,8 @@ static bool talk_wants_upgrade(const struct http_exchange *x)
 {
     const struct talk *t = container_of(x, const struct talk, x);
 
-    return t->reader.parser.http_minor > 0 && t->reader.parser.upgrade &&
-           t->reader.parser.method != HTTP_CONNECT && !talk_has_more(t);
+    return t->reader.minor > 0 && t->reader.upgrade &&
+           !is_connect(&t->reader) && !talk_has_more(t);
 }
 
 static void set_next_protocol(struct http_exchange *x,

@@ -1,19 +1,19 @@
-/* Validates the head of an HTTP/1.1 request before routing. http_parser accepts
- * input that RFC 9112 forbids: unknown transfer codings (section 6.1), missing
- * or repeated hosts (3.2), and white space in names (5.1). This file rejects
- * that input, so that a proxy and the server cannot interpret a request
- * differently. The error responses are modeled on those of Go's server, which
- * etcd uses. */
-#include "chorad/http1.h"
+/* Validates the head of an HTTP/1.1 request before routing. The parser accepts
+ * input that RFC 9112 forbids: unknown transfer codings (section 6.1), and
+ * missing or repeated hosts (3.2). This file rejects that input, so that a
+ * proxy and the server cannot interpret a request differently. The error
+ * responses are modeled on those of Go's server, which etcd uses. */
+#include "internal.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
-static const struct http1_fault malformed = {"400 Bad Request",
-                                             "400 Bad Request"};
+const struct http1_fault http1_malformed = {"400 Bad Request",
+                                            "400 Bad Request"};
 static const struct http1_fault bad_coding = {"501 Not Implemented",
                                               "Unsupported transfer encoding"};
-static const struct http1_fault too_long = {
+const struct http1_fault http1_too_long = {
     "431 Request Header Fields Too Large",
     "431 Request Header Fields Too Large"};
 
@@ -26,21 +26,15 @@ static const struct http1_fault too_long = {
 static const struct http1_fault no_version = {NO_VERSION, NO_VERSION};
 static const struct http1_fault no_host = {NO_HOST, NO_HOST};
 static const struct http1_fault bad_host = {BAD_HOST, BAD_HOST};
-static const struct http1_fault bad_name = {BAD_NAME, BAD_NAME};
+const struct http1_fault http1_bad_name = {BAD_NAME, BAD_NAME};
 static const struct http1_fault bad_expectation = {"417 Expectation Failed",
                                                    ""};
 
-/* Compares a header's value with `want`, ignoring case and surrounding white
- * space. */
+/* Compares a header's value with `want`, ignoring case. */
 static bool value_is(const struct http1_reader *r, const char *name,
                      const char *want)
 {
-    const char *value = http1_value(r, name);
-    size_t len = strlen(want);
-
-    value += strspn(value, " \t");
-    return strncasecmp(value, want, len) == 0 &&
-           strspn(value + len, " \t") == strlen(value + len);
+    return strcasecmp(http1_value(r, name), want) == 0;
 }
 
 /* True if Transfer-Encoding is absent or exactly "chunked". With any other
@@ -59,17 +53,8 @@ static bool is_host_valid(const char *host)
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyz"
                                   "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
                                   "0123456789!$%&'()*+,-.:;=[]_~";
-    size_t len = strspn(host, allowed);
 
-    return strspn(host + len, " \t") == strlen(host + len);
-}
-
-static bool has_spaced_name(const struct http1_reader *r)
-{
-    for (size_t i = 0; i < r->fields_n; i++)
-        if (strchr((const char *)r->text.data + r->fields[i].name, ' ') != NULL)
-            return true;
-    return false;
+    return host[strspn(host, allowed)] == '\0';
 }
 
 const struct http1_fault *http1_head_fault(const struct http1_reader *r)
@@ -78,48 +63,48 @@ const struct http1_fault *http1_head_fault(const struct http1_reader *r)
     if (!is_coding_known(r))
         return &bad_coding;
     if (http1_count(r, "Host") > 1)
-        return &malformed;
-    if (r->parser.http_major != 1)
+        return &http1_malformed;
+    if (r->major != 1)
         return &no_version;
-    if (r->parser.http_minor > 0 && http1_count(r, "Host") == 0)
+    if (r->minor > 0 && http1_count(r, "Host") == 0)
         return &no_host;
     if (!is_host_valid(http1_value(r, "Host")))
         return &bad_host;
-    if (has_spaced_name(r))
-        return &bad_name;
     if (http1_value(r, "Expect")[0] != '\0' &&
         !value_is(r, "Expect", "100-continue"))
         return &bad_expectation;
     return NULL;
 }
 
-const struct http1_fault *http1_error_fault(const struct http1_reader *r,
-                                            enum http_errno error)
+const struct http1_fault *http1_syntax_fault(const struct http1_reader *r)
 {
-    /* The header fields have already passed their checks, so the error comes
-     * after them. */
-    if (r->head_done)
-        return &malformed;
-    if (r->too_long || error == HPE_HEADER_OVERFLOW)
-        return &too_long;
-    if (error == HPE_INVALID_TRANSFER_ENCODING || !is_coding_known(r))
-        return &bad_coding;
-    return &malformed;
+    return is_coding_known(r) ? &http1_malformed : &bad_coding;
 }
 
-const char *http1_target(const struct http1_reader *r)
+bool http1_is_request(const struct http1_reader *r)
 {
-    const char *path = r->text.len > 0 ? (const char *)r->text.data : "";
-    const char *authority;
+    const uint8_t *line = r->line.data;
+    size_t n = 0;
 
-    if (path[0] == '/')
-        return path;
-    authority = strstr(path, "://");
-    if (authority == NULL)
-        return path;
-    path = authority + 3;
-    path += strcspn(path, "/?");
-    return path[0] == '\0' ? "/" : path;
+    if (r->part != HTTP1_START)
+        return true;
+    while (n < r->line.len &&
+           ((line[n] >= 'A' && line[n] <= 'Z') || line[n] == '-'))
+        n++;
+    /* "PRI" begins the preface of HTTP/2. */
+    return n > 0 && n + 1 < r->line.len && line[n] == ' ' &&
+           !(n == 3 && memcmp(line, "PRI", n) == 0);
+}
+
+const char *http1_body_error(const struct http1_reader *r)
+{
+    if (r->part != HTTP1_CHUNK_SIZE || r->line_state != HTTP1_LINE_COMPLETE)
+        return "malformed chunked encoding";
+    for (size_t i = 0; i < r->line.len; i++)
+        if (!isxdigit(r->line.data[i]))
+            return "invalid byte in chunk length";
+    return r->line.len > 0 ? "http chunk length too large"
+                           : "empty hex number for chunk length";
 }
 
 void http1_put_fault(struct buf *out, const struct http1_fault *fault)

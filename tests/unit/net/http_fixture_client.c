@@ -21,7 +21,7 @@ static int take_status1(void *arg)
 {
     struct http_fixture *f = arg;
 
-    f->status = f->reader.parser.status_code;
+    f->status = f->reader.status;
     return 0;
 }
 
@@ -95,7 +95,7 @@ static void dial1(struct http_fixture *f)
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds),
         0);
     f->fd = fds[0];
-    http1_reader_init(&f->reader, HTTP_RESPONSE, &events, f);
+    http1_reader_init(&f->reader, HTTP1_RESPONSE, &events, f);
     connection_open(&f->shard, fds[1], &http1_protocol, f->config.arg);
 }
 

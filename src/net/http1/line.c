@@ -1,0 +1,71 @@
+/* Finds the end of each line of a message, and joins folded fields.
+ *
+ * This is the only place that interprets CR and LF. A line has no control
+ * characters except tabs, so a CR that no LF follows is malformed everywhere
+ * outside a body's data (RFC 9112, 2.2). A proxy could otherwise see other
+ * lines, and so another end of the message. As in Go, the lines of the head may
+ * end in a bare LF, but those that frame a chunk may not. */
+#include "internal.h"
+
+/* Returns the number of bytes before the first control character. */
+static size_t line_text_len(struct bytes in)
+{
+    size_t n = 0;
+
+    while (n < in.len &&
+           ((in.data[n] >= ' ' && in.data[n] != 0x7f) || in.data[n] == '\t'))
+        n++;
+    return n;
+}
+
+/* Handles the byte after a line's text or after its CR. Returns false if the
+ * byte cannot be part of the line's end. */
+static bool read_line_end(struct http1_reader *r, uint8_t byte)
+{
+    bool after_cr = r->line_state == HTTP1_LINE_AFTER_CR;
+    bool frames_chunk =
+        r->part == HTTP1_CHUNK_SIZE || r->part == HTTP1_CHUNK_END;
+    bool is_field = (r->part == HTTP1_FIELDS || r->part == HTTP1_TRAILERS) &&
+                    r->line.len > 0;
+
+    if (byte == '\r' && !after_cr)
+        r->line_state = HTTP1_LINE_AFTER_CR;
+    else if (byte == '\n' && (after_cr || !frames_chunk))
+        r->line_state =
+            is_field ? HTTP1_LINE_MAY_CONTINUE : HTTP1_LINE_COMPLETE;
+    else
+        return false;
+    return true;
+}
+
+const struct http1_fault *http1_line_read(struct http1_reader *r,
+                                          struct bytes in, size_t *used)
+{
+    size_t max =
+        r->part == HTTP1_CHUNK_SIZE ? HTTP1_CHUNK_LINE_MAX : HTTP1_HEAD_MAX;
+    size_t room = max - r->lines_len;
+    size_t n = 0;
+
+    /* A line that begins with white space continues the field (RFC 9112,
+     * 5.2). */
+    if (r->line_state == HTTP1_LINE_MAY_CONTINUE) {
+        r->line_state =
+            http1_is_blank(in.data[0]) ? HTTP1_LINE_OPEN : HTTP1_LINE_COMPLETE;
+        return NULL;
+    }
+    if (room == 0)
+        return &http1_too_long;
+    if (in.len > room)
+        in.len = room;
+    if (r->line_state == HTTP1_LINE_OPEN && r->part != HTTP1_CHUNK_END)
+        n = line_text_len(in);
+    if (n > 0) {
+        buf_append(&r->line, in.data, n);
+        r->begun = true;
+    }
+    if (n < in.len && !read_line_end(r, in.data[n++]))
+        return &http1_malformed;
+    r->lines_len += n;
+    *used += n;
+    return NULL;
+}
