@@ -250,9 +250,6 @@ int data_old_link_wal(const struct data_old_move *move, const char *name,
 int data_old_for_each(const char *data_dir,
                       int (*visit)(void *arg, const char *name), void *arg,
                       struct errmsg *msg);
-/* The same, without a message. */
-int data_old_visit(const char *data_dir,
-                   int (*visit)(void *arg, const char *name), void *arg);
 
 /* Returns the paths of those that hold data, separated by commas, or NULL if there are none.
  * The caller frees it. */

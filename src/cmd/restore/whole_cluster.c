@@ -55,7 +55,9 @@ static int settle_layout(struct whole_restore *w)
 
     if (err == 0)
         err = data_old_drop_obsolete_marks(data_dir, w->msg);
-    return err < 0 ? err : data_old_visit(data_dir, resume_interrupted_move, w);
+    return err < 0 ? err
+                   : data_old_for_each(data_dir, resume_interrupted_move, w,
+                                       w->msg);
 }
 
 /* Returns the backup history to prefer, or 0. One without a parent is not preferred, because

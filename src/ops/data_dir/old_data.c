@@ -40,12 +40,6 @@ int data_old_for_each(const char *data_dir,
     return err;
 }
 
-int data_old_visit(const char *data_dir,
-                   int (*visit)(void *arg, const char *name), void *arg)
-{
-    return data_old_for_each(data_dir, visit, arg, NULL);
-}
-
 static int add_old_path(void *arg, const char *name)
 {
     struct old_search *search = arg;

@@ -148,7 +148,7 @@ int restore_check_layout(const struct host_restore *r, struct errmsg *msg)
     if (err == 0 && !r->options.dry_run)
         err = data_old_drop_obsolete_marks(data_dir, msg);
     if (err == 0 && !r->options.dry_run)
-        err = data_old_visit(data_dir, complete_old_data, &move);
+        err = data_old_for_each(data_dir, complete_old_data, &move, msg);
     return err < 0 ? err : data_layout_check(data_dir, r->wal_dir, msg);
 }
 
