@@ -33,7 +33,14 @@ UNDER_TSAN = ["TestDifferential$", "TestCrash$", "TestDaemon", "TestRealTimeOrde
 
 ENV = {"CHORAD": str(CHORAD), "TOOLS": str(TOOLS)}
 API_OPTIONS = ["-timeout", "60m", "-parallel", "6"]
-API = Package("api", ROOT / "tests/api", ENV, API_OPTIONS)
+API_ROOT = Package("api", ROOT / "tests/api", ENV, API_OPTIONS)
+# The packages that run beside the root's tests, the longest first. The sanitized steps and
+# time-limits.txt can name their tests. The step `harness` runs all other packages.
+TOPICS = ["./startup", "./backup", "./released", "./replication", "./requests", "./manual",
+          "./doctor", "./hostsetup"]
+# Two packages run at once, so that the last tests of one do not leave the lane idle.
+API = Package("api", API_ROOT.folder, ENV, ["-timeout", "60m", "-p", "2", "-parallel", "4"],
+              [".", *TOPICS])
 CONSOLE = Package("console", ROOT / "tests/console", ENV, ["-timeout", "60m", "-parallel", "3"])
 HELM = Package("kubernetes", ROOT / "tests/helm", ENV, ["-timeout", "60m", "-parallel", "5"])
 CLUSTER = Package("kubernetes-cluster", ROOT / "tests/kubernetes-cluster", ENV,
@@ -41,6 +48,7 @@ CLUSTER = Package("kubernetes-cluster", ROOT / "tests/kubernetes-cluster", ENV,
                    "-exec", str(ROOT / "tests/kubernetes-cluster/cluster")])
 # The folders that the step `harness` leaves to other steps.
 OWN_STEP = [API.folder, CONSOLE.folder, HELM.folder, CLUSTER.folder,
+            *(API.folder / path for path in TOPICS),
             *(API.folder / name for name in ("image", "compose", "tarball", "arm64", "patroni"))]
 
 
@@ -59,7 +67,7 @@ def select(ctx: Context, package: Package, patterns: Sequence[str]) -> list[str]
 
 def api_quick(ctx: Context) -> None:
     if ctx.go("api-quick") and ctx.server() and ctx.quick_tools():
-        gotest.run_tests(ctx, API, select(ctx, API, [f"{test}$" for test in QUICK]))
+        gotest.run_tests(ctx, API_ROOT, select(ctx, API_ROOT, [f"{test}$" for test in QUICK]))
 
 
 def api(ctx: Context, without: Sequence[str] = ()) -> None:
@@ -78,10 +86,14 @@ def _api_sanitized(ctx: Context, tree: Tree, patterns: Sequence[str], env: Env) 
     step = f"api-{tree.name}"
     if not (ctx.go(step) and ctx.build(tree, "chorad") and ctx.tools()):
         return
-    package = Package(step, API.folder,
-                      {**ENV, **env, "CHORAD": f"{tree.path}/chorad", "CHORAD_SANITIZED": "1"},
-                      [*API_OPTIONS, "-rounds", "8"])
-    gotest.run_tests(ctx, package, select(ctx, package, patterns))
+    env = {**ENV, **env, "CHORAD": f"{tree.path}/chorad", "CHORAD_SANITIZED": "1"}
+    tests = select(ctx, Package(step, API.folder, ENV, paths=API.paths), patterns)
+    in_root = gotest.list_tests(ctx, Package(f"{step} root", API.folder, ENV))
+    # Only the root package has the flag -rounds.
+    gotest.run_tests(ctx, Package(step, API.folder, env, [*API_OPTIONS, "-rounds", "8"]),
+                     [test for test in tests if test in in_root])
+    gotest.run_tests(ctx, Package(f"{step} topics", API.folder, env, API.options, TOPICS),
+                     [test for test in tests if test not in in_root])
 
 
 def api_asan(ctx: Context) -> None:

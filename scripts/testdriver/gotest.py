@@ -18,6 +18,7 @@ class Package:
     folder: Path
     env: Env = field(default_factory=dict)
     options: Sequence[str] = ()  # for `go test`
+    paths: Sequence[str] = (".",)  # the Go packages that one `go test` runs, from the folder
 
 
 @dataclass
@@ -71,17 +72,20 @@ def parse(status: int, text: str) -> Run:
 def list_tests(ctx: Context, package: Package) -> list[str]:
     """The package's top-level tests. Reports a failure if there are none."""
     name = f"{package.suite} list"
-    done = ctx.run(name, ["go", "test", "-vet=off", "-list", ".", "."], package.folder, package.env)
+    done = ctx.run(name, ["go", "test", "-vet=off", "-list", ".", *package.paths],
+                   package.folder, package.env)
     tests = re.findall(r"(?m)^(?:Test|Fuzz|Example)\w*$", done.output)
     if done.status != 0 or not tests:
         ctx.report.fail(name, f"{done.output}error: cannot list the tests")
         return []
+    if repeated := sorted({test for test in tests if tests.count(test) > 1}):
+        ctx.report.fail(name, f"error: several packages have {repeated}; rename these tests")
     return tests
 
 
 def _run(ctx: Context, package: Package, log: str, tests: Sequence[str]) -> Run:
     done = ctx.run(log, ["go", "test", "-vet=off", "-json", "-count=1",
-                         "-run", f"^({'|'.join(tests)})$", ".", *package.options,
+                         "-run", f"^({'|'.join(tests)})$", *package.paths, *package.options,
                          *(["-timeout", "3h"] if ctx.release else [])],
                    package.folder, package.env)
     run = parse(done.status, done.output)

@@ -11,6 +11,11 @@ from . import lint as linters
 from .context import CHORAD, RELEASE, TIDY, Context, console_option
 from .files import ROOT, clang_tool, files_to_lint, project_files, recent_files
 
+# The files in the root of tests/api that are not exempt from the linters. They depend on the
+# exempt files, or serve them. Do not add to this list.
+API_ROOT_FILES = {"aliases_test.go", "console_load_test.go", "peer_dns_test.go",
+                  "peer_wildcard_test.go", "rolling_old_test.go"}
+
 
 def _has_version_14(ctx: Context, name: str, tool: str) -> bool:
     if clang_tool(tool) == tool:
@@ -182,7 +187,19 @@ def _plant_loops(ctx: Context) -> None:
                       "ring: 9 files call each other", "modules call each other: down up")
 
 
+def _check_api_root(ctx: Context) -> None:
+    name = "layers: no new file in the root of tests/api"
+    new = [file for file in files_to_lint() if Path(file).parent == Path("tests/api")
+           and file.endswith(".go") and Path(file).name not in API_ROOT_FILES]
+    if new:
+        ctx.report.fail(name, f"error: move {', '.join(new)} into the package of a topic; "
+                              "tests/api/README.md lists them")
+    else:
+        ctx.report.ok(name)
+
+
 def layers(ctx: Context) -> None:
+    _check_api_root(ctx)
     if not ctx.server():
         return
     ctx.check("layers hold", [ROOT / "scripts/layers", RELEASE.path])

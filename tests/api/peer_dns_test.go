@@ -139,16 +139,16 @@ func testSlowDNS(t *testing.T) {
 	})
 	t.Run("known addresses outlast an outage", func(t *testing.T) {
 		cluster := namedCluster(t, "http")
-		awaitStreams(t, cluster)
+		harness.AwaitStreams(t, cluster)
 		m1, m2 := cluster.Members[0], cluster.Members[1]
 		z.dropQueries(t, "\x02m1\x05chora")
 		m1.Kill()
 		z.awaitDropped(t)
-		if !harness.Eventually(harness.Patience(), func() bool { return openStreams(m2) == 2 }) {
+		if !harness.Eventually(harness.Patience(), func() bool { return harness.OpenStreams(m2) == 2 }) {
 			t.Fatal("m2 kept its streams from m1")
 		}
 		m1.Restart(t)
-		if !harness.Eventually(harness.Patience(), func() bool { return openStreams(m2) == 4 }) {
+		if !harness.Eventually(harness.Patience(), func() bool { return harness.OpenStreams(m2) == 4 }) {
 			t.Fatalf("m2 did not reconnect to m1\n%s", m2.LogTail(20))
 		}
 	})

@@ -55,6 +55,16 @@ class Go(DriverTest):
         self.expect(status, passed=["TestParallel", "TestLast"],
                     failed=["TestPanicsOnce", "TestPanicsElsewhere", "TestExits", "TestFails"])
 
+    def test_several_packages(self):
+        source = 'package other\n\nimport "testing"\n\nfunc %s(t *testing.T) { t.Fail() }\n'
+        self.package = gotest.Package("stub", self.root, paths=[".", "./other"])
+        self.write("other/other_test.go", source % "TestOther")
+        self.expect(self.run_go("TestPasses", "TestOther"), passed=["TestPasses"],
+                    failed=["TestOther"])
+        # The result of one test could otherwise hide that of the other.
+        self.write("other/other_test.go", source % "TestPasses")
+        self.expect(self.run_go("TestLast"), passed=["TestLast"], failed=["list"])
+
     def test_missing_test(self):
         self.expect(self.run_go("TestPasses", "TestGone"), passed=["TestPasses"],
                     failed=["TestGone$"])
