@@ -126,14 +126,16 @@ func (c *checkout) publish() {
 		git add -A; git commit -qm current`)
 }
 
-// publishRelease commits the compose files and the server of the last release.
+// publishRelease commits the compose files and the server of the last release. That server links
+// http_parser, which the image does not have.
 func (c *checkout) publishRelease() {
 	server := harness.Released(c.t, releasedCommit)
 	c.shell(`set -fo pipefail
 		git -C "$REPOSITORY" archive ` + releasedCommit + ` ` + composeFiles + ` | tar -x -C ../upstream
 		cd ../upstream
 		install -s ` + server + ` docker/chorad
-		printf '%s\n' 'FROM ` + image + `' \
+		cp "$(ldd docker/chorad | awk '/libhttp_parser/ {print $3}')" docker/libhttp_parser.so.2.9
+		printf '%s\n' 'FROM ` + image + `' 'COPY docker/libhttp_parser.so.2.9 /usr/lib/' \
 			'COPY docker/chorad docker/entrypoint docker/etcdctl docker/healthcheck /usr/local/bin/' >docker/Dockerfile
 		git add -A; git commit -qm released`)
 }
