@@ -6,6 +6,8 @@
 
 /* A string is NULL if it was not given. */
 struct backup_options {
+    /* member_settings_fill_backup recognizes the value of ETCD_BACKUP_URL by its address, so do
+     * not replace it with a copy. */
     const char *url;
     const char *s3_endpoint;
     const char *s3_region;

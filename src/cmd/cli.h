@@ -45,7 +45,8 @@ struct command {
     size_t options_size;
     /* Most commands leave these two unset; see cmd/member_defaults.h. */
     void (*take_defaults)(struct member_defaults *defaults, void *options);
-    bool reads_member_settings;
+    /* Such a command must also call image_run_command itself if it has DATA_DIR_FLAGS. */
+    bool skips_member_defaults;
     /* Returns an `enum exit_code`. */
     int (*run)(const struct invocation *call);
 };

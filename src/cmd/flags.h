@@ -18,7 +18,7 @@
 
 /* ---- the types of fields, besides bool, uint64_t and const char * ---- */
 
-/* A text whose use depends on where it came from. */
+/* A string with its origin: the default, a variable or the command line. */
 struct flag_text {
     const char *text; /* NULL if it has no default and was not given */
     enum {
@@ -58,8 +58,8 @@ struct server_flags {
 
 enum flag_type {
     FLAG_IS_END,
-    FLAG_IS_STRING,
     FLAG_IS_TEXT,
+    FLAG_IS_TEXT_WITH_ORIGIN,
     FLAG_IS_LIST,
     FLAG_IS_BOOL,
     FLAG_IS_NUMBER,
@@ -86,8 +86,9 @@ struct flag {
 /* clang-format off */
 #define FLAG_FIELD(options, field) (((struct options *)NULL)->field)
 #define FLAG_TYPE_OF(value)                                                    \
-    _Generic(value, const char *: FLAG_IS_STRING,                              \
-             struct flag_text: FLAG_IS_TEXT, struct flag_list: FLAG_IS_LIST,   \
+    _Generic(value, const char *: FLAG_IS_TEXT,                                \
+             struct flag_text: FLAG_IS_TEXT_WITH_ORIGIN,                       \
+             struct flag_list: FLAG_IS_LIST,                                   \
              bool: FLAG_IS_BOOL, uint64_t: FLAG_IS_NUMBER)
 /* Fails to compile unless the field has that type. */
 #define FLAG_OFFSET(type, options, field)                                      \

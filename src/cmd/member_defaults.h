@@ -8,7 +8,8 @@
  *   BACKUP_LOCATION_FLAGS   the backup location
  *
  * A command that needs other values sets `take_defaults`, which then replaces that choice. The
- * restores set `reads_member_settings`: they get invocation.member, and no defaults. */
+ * restores set `skips_member_defaults`: they get no defaults. Those with DATA_DIR_FLAGS still get
+ * invocation.member, and read it themselves. */
 #ifndef CHORAD_CMD_MEMBER_DEFAULTS_H
 #define CHORAD_CMD_MEMBER_DEFAULTS_H
 
@@ -22,7 +23,7 @@ struct member_defaults {
 };
 
 /* Returns the command's member, to be freed with member_settings_free. It is NULL if there is
- * none, or if the command has none of those lists. */
+ * none, or if the command has no use for it. */
 struct member_settings *member_defaults_find(const struct command *command,
                                              void *options);
 
@@ -40,8 +41,9 @@ void member_defaults_take_connection(struct member_defaults *defaults,
 /* Returns whether it has set *ca_dir, to the directory of the CA that signs for clients. */
 bool member_defaults_take_ca_dir(struct member_defaults *defaults,
                                  const char **ca_dir);
-/* Takes only the member's own location, and never that of the host's settings file. */
-void member_defaults_take_backup(struct member_defaults *defaults,
+/* Takes only the member's own location, and never that of the host's settings file. Returns
+ * whether it has. */
+bool member_defaults_take_backup(struct member_defaults *defaults,
                                  struct backup_options *options);
 
 #endif

@@ -12,17 +12,18 @@
 #include <stdlib.h>
 
 #define NOT_GIVEN UINT64_MAX
+/* An unfinished upload is aborted only after this long, because a younger one
+ * may belong to a running leader. */
+#define ABANDONED_UPLOAD_S (24 * 3600)
 
 struct prune_options {
     bool progress;
     struct backup_options backup;
+    bool has_member_location; /* `backup` is from the member's settings */
     const char *retention;
     bool dry_run;
     const char *write_out;
 };
-/* An unfinished upload is aborted only after this long, because a younger one
- * may belong to a running leader. */
-#define ABANDONED_UPLOAD_S (24 * 3600)
 
 static int parse_retention(const char *text, uint64_t *retention_ms,
                            struct errmsg *msg)
@@ -39,7 +40,7 @@ static int parse_retention(const char *text, uint64_t *retention_ms,
 static uint64_t member_retention_ms(const struct member_settings *member,
                                     const struct prune_options *options)
 {
-    if (member == NULL || options->backup.url != member->config.backup.url ||
+    if (!options->has_member_location ||
         !config_is_set(&member->config, "backup-retention"))
         return NOT_GIVEN;
     return backup_retention_ms((uint64_t)member->config.backup.retention_ns);
@@ -175,7 +176,8 @@ static void take_prune_defaults(struct member_defaults *defaults, void *arg)
 {
     struct prune_options *options = arg;
 
-    member_defaults_take_backup(defaults, &options->backup);
+    options->has_member_location =
+        member_defaults_take_backup(defaults, &options->backup);
 }
 
 static const struct flag backup_prune_flags[] = {

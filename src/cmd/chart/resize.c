@@ -15,15 +15,15 @@
 #include <string.h>
 
 #define NUMBERS_MAX 16
+/* How long to wait for a rejoin to add the member that it has removed. */
+#define REJOIN_GAP_NS (10 * NS_PER_S)
+#define NUMBER_MARK "{}"
 
 struct resize_options {
     bool remove_only;
     bool best_effort;
     struct retry_options retry;
 };
-/* How long to wait for a rejoin to add the member that it has removed. */
-#define REJOIN_GAP_NS (10 * NS_PER_S)
-#define NUMBER_MARK "{}"
 
 struct resize {
     size_t size;

@@ -69,10 +69,10 @@ bool flag_store(const struct flag *flag, void *options, struct flag_text value)
     void *field = (char *)options + flag->at;
 
     switch (flag->type) {
-    case FLAG_IS_STRING:
+    case FLAG_IS_TEXT:
         *(const char **)field = value.text;
         return true;
-    case FLAG_IS_TEXT:
+    case FLAG_IS_TEXT_WITH_ORIGIN:
         *(struct flag_text *)field = value;
         return true;
     case FLAG_IS_LIST:

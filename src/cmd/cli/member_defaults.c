@@ -214,11 +214,13 @@ bool member_defaults_take_ca_dir(struct member_defaults *defaults,
 
 /* ---- the backup location ---- */
 
-void member_defaults_take_backup(struct member_defaults *defaults,
+bool member_defaults_take_backup(struct member_defaults *defaults,
                                  struct backup_options *options)
 {
-    if (member_settings_fill_backup(defaults->member, options))
-        buf_printf(&defaults->taken, ", the backup location");
+    if (!member_settings_fill_backup(defaults->member, options))
+        return false;
+    buf_printf(&defaults->taken, ", the backup location");
+    return true;
 }
 
 /* ---- all of a command's options ---- */
@@ -244,8 +246,9 @@ struct member_settings *member_defaults_find(const struct command *command,
 {
     struct shared_options shared = find_shared_options(command, options);
 
-    if (shared.dirs == NULL && shared.connection == NULL &&
-        shared.backup == NULL)
+    if (shared.dirs == NULL &&
+        (command->skips_member_defaults ||
+         (shared.connection == NULL && shared.backup == NULL)))
         return NULL;
     return member_settings_find(
         shared.connection != NULL ? shared.connection->dir : NULL);
@@ -267,7 +270,7 @@ int member_defaults_apply(const struct command *command,
     struct shared_options shared = {0};
     int err = 0;
 
-    if (call->member == NULL || command->reads_member_settings)
+    if (call->member == NULL || command->skips_member_defaults)
         return 0;
     if (command->take_defaults != NULL)
         command->take_defaults(&defaults, call->options);
@@ -278,7 +281,7 @@ int member_defaults_apply(const struct command *command,
     else if (shared.connection != NULL)
         member_defaults_take_connection(&defaults, shared.connection);
     if (shared.backup != NULL)
-        member_defaults_take_backup(&defaults, shared.backup);
+        (void)member_defaults_take_backup(&defaults, shared.backup);
     if (defaults.taken.len > 0)
         member_settings_announce(call->member, "%.*s",
                                  (int)defaults.taken.len - 2,

@@ -183,7 +183,7 @@ static int found_cluster(struct site *site, struct new_host *new,
     return err;
 }
 
-/* --from is read with the S3 flags that the command has got for the server. */
+/* Copies the server's S3 flags, which also apply to --from. */
 static void take_backup_flags(const struct server_flags *given,
                               struct backup_options *backup)
 {

@@ -166,7 +166,7 @@ static int run_for_member(const struct command *command,
     call->member = member;
     if (member_defaults_apply(command, call, &arena, &msg) < 0)
         code = tool_fail(&msg);
-    else if (command->reads_member_settings)
+    else if (command->skips_member_defaults)
         code = command->run(call);
     else
         code = image_run_command(

@@ -78,6 +78,6 @@ const struct command backup_restore_command = {
     .help = backup_restore_help,
     .flags = backup_restore_flags,
     .options_size = sizeof(struct backup_restore_options),
-    .reads_member_settings = true,
+    .skips_member_defaults = true,
     .run = backup_restore_run,
 };

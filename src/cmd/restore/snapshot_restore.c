@@ -79,6 +79,6 @@ const struct command snapshot_restore_command = {
     .help = snapshot_restore_help,
     .flags = snapshot_restore_flags,
     .options_size = sizeof(struct snapshot_restore_options),
-    .reads_member_settings = true,
+    .skips_member_defaults = true,
     .run = snapshot_restore_run,
 };

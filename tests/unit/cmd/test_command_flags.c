@@ -8,9 +8,9 @@
 static size_t field_size(enum flag_type type)
 {
     switch (type) {
-    case FLAG_IS_STRING:
-        return sizeof(const char *);
     case FLAG_IS_TEXT:
+        return sizeof(const char *);
+    case FLAG_IS_TEXT_WITH_ORIGIN:
         return sizeof(struct flag_text);
     case FLAG_IS_LIST:
         return sizeof(struct flag_list);
@@ -59,7 +59,7 @@ static void check_row(const struct flag *flag)
     struct flag first;
 
     assert_int_equal(flag->value == NULL, is_bool);
-    assert_true(flag->quoting_advice == NULL || flag->type == FLAG_IS_STRING);
+    assert_true(flag->quoting_advice == NULL || flag->type == FLAG_IS_TEXT);
     assert_true(commands_find_flag(flag->name, strlen(flag->name), &first));
     assert_int_equal(first.type == FLAG_IS_BOOL, is_bool);
     if (flag->letter != 0) {

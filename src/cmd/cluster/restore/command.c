@@ -410,6 +410,6 @@ const struct command cluster_restore_command = {
     .help = cluster_restore_help,
     .flags = cluster_restore_flags,
     .options_size = sizeof(struct cluster_restore_options),
-    .reads_member_settings = true,
+    .skips_member_defaults = true,
     .run = cluster_restore_run,
 };

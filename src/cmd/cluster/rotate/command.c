@@ -14,16 +14,16 @@
 #include <unistd.h>
 
 #define NEW_CAS_MAX_BYTES 8192
-
-struct rotate_options {
-    bool force;
-    struct site_options site;
-};
 /* A member renews its certificates within 5 s, and loads them within another 5 s. */
 #define RELOAD_WAIT_NS (60 * NS_PER_S)
 #define RELOAD_POLL_US 250000
 #define DISCONNECT_WAIT_NS ((CERTIFICATE_REPLACED_S + 2) * NS_PER_S)
 #define DISCONNECT_POLL_S 2
+
+struct rotate_options {
+    bool force;
+    struct site_options site;
+};
 
 static bool has_next_ca(const struct rotation_state *state)
 {
