@@ -22,11 +22,12 @@
 #include <stdint.h>
 
 /* The limits on the size of a head and on its number of fields. A head that
- * exceeds them is malformed. The size limit also applies to the trailers. */
+ * exceeds them is malformed. */
 #define HTTP1_HEAD_MAX ((size_t)32 << 10)
 #define HTTP1_FIELDS_MAX 128
-/* The limit on the line with a chunk's size and extensions. */
-#define HTTP1_CHUNK_LINE_MAX ((size_t)64 << 10)
+/* The limit on the line with a chunk's size and extensions, and on all trailers
+ * together. It is that of Go's server. */
+#define HTTP1_CHUNK_FRAMING_MAX ((size_t)4 << 10)
 
 /* A callback stops the parser by returning a nonzero value. */
 struct http1_events {

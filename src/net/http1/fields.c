@@ -92,11 +92,12 @@ static const struct http1_fault *parse_field(struct http1_reader *r)
     name_len = strcspn(line, ":");
     if (line[name_len] != ':' || http1_is_blank((uint8_t)line[0]))
         return &http1_malformed;
+    /* Trailers are ignored. llhttp would reject a Content-Length among them. */
+    if (r->part == HTTP1_TRAILERS)
+        return NULL;
     /* RFC 9112, 5.1. */
     if (memchr(line, ' ', name_len) != NULL)
         return &http1_bad_name;
-    if (r->part == HTTP1_TRAILERS)
-        return feed_line(r);
     if (r->fields_n == HTTP1_FIELDS_MAX)
         return &http1_too_long;
     value = line + name_len + 1;

@@ -41,8 +41,8 @@ static bool read_line_end(struct http1_reader *r, uint8_t byte)
 const struct http1_fault *http1_line_read(struct http1_reader *r,
                                           struct bytes in, size_t *used)
 {
-    size_t max =
-        r->part == HTTP1_CHUNK_SIZE ? HTTP1_CHUNK_LINE_MAX : HTTP1_HEAD_MAX;
+    bool is_head = r->part == HTTP1_START || r->part == HTTP1_FIELDS;
+    size_t max = is_head ? HTTP1_HEAD_MAX : HTTP1_CHUNK_FRAMING_MAX;
     size_t room = max - r->lines_len;
     size_t n = 0;
 
@@ -54,7 +54,7 @@ const struct http1_fault *http1_line_read(struct http1_reader *r,
         return NULL;
     }
     if (room == 0)
-        return &http1_too_long;
+        return is_head ? &http1_too_long : &http1_malformed;
     if (in.len > room)
         in.len = room;
     if (r->line_state == HTTP1_LINE_OPEN && r->part != HTTP1_CHUNK_END)

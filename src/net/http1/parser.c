@@ -11,8 +11,7 @@ struct http1_parser {
     llhttp_t library;
 };
 
-/* Copies the results, because the library resets them after a message and lets
- * trailers change them. */
+/* Copies the results, because the library resets them after a message. */
 static int on_headers_complete(llhttp_t *parser)
 {
     struct http1_reader *r = parser->data;

@@ -63,6 +63,7 @@ var Cases = []Case{
 	{"spaces after a chunk size", post(chunked, "0E \r\n"+body+"\r\n0 \r\n\r\n"), "200+ 404", ""},
 	{"chunk extensions", post(chunked, "e; a = \"b\r\n"+body+"\r\n0;\r\n\r\n"), "200+ 404", ""},
 	{"trailers", post(chunked, "e\r\n"+body+"\r\n0\r\nX: a\r\nConnection: close\r\n\r\n"), "200+ 404", ""},
+	{"framing fields as trailers", post(chunked, "e\r\n"+body+"\r\n0\r\n"+length+chunked+"X : a\r\n\r\n"), "200+ 404", ""},
 
 	{"CR in a target", line("GET /version\rx HTTP/1.1"), "400", ""},
 	{"CR after the request line", "GET /version HTTP/1.1\rHost: a\r\n\r\n", "400", "none"},
@@ -74,6 +75,7 @@ var Cases = []Case{
 	{"CR after a chunk size", post(chunked, "e\rx"+body+"\r\n0\r\n\r\n"), "400", ""},
 	{"CR in a chunk extension", post(chunked, "e;a\rb\r\n"+body+"\r\n0\r\n\r\n"), "400", ""},
 	{"LF after a chunk size", post(chunked, "e\n"+body+"\r\n0\r\n\r\n"), "400", ""},
+	{"long chunk extension", post(chunked, "e;"+strings.Repeat("a", 5000)+"\r\n"+body+"\r\n0\r\n\r\n"), "400", ""},
 	{"UTF-8 in a chunk size", post(chunked, "é"+chunks), "400", ""},
 	{"space before a colon", post("Content-Length : 14\r\n", body), "400", ""},
 	{"length above int64", post("Content-Length: 9223372036854775808\r\n", body), "400", ""},

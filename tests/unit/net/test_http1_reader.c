@@ -137,6 +137,9 @@ static const struct example accepted[] = {
     {CHUNKED "1 \t\r\na\r\n01; b = \"c\r\nb\r\n0;\r\n\r\n", "POST / [ab]"},
     {CHUNKED "0\r\nX: a\r\n b\r\nConnection: close\r\n\r\n" GET(""),
      "POST / []GET / []"},
+    {CHUNKED
+     "0\r\nContent-Length: 1\r\nTransfer-Encoding: x\r\nX : a\r\n\r\n" GET(""),
+     "POST / []GET / []"},
 };
 
 static const struct example rejected[] = {
@@ -167,6 +170,7 @@ static const struct example rejected[] = {
     {CHUNKED " 1\r\n", "POST / [!400"},
     {CHUNKED "1\xe9\r\n", "POST / [!400"},
     {CHUNKED "1 a\r\n", "POST / [!400"},
+    {CHUNKED "0\r\nX\r\n\r\n", "POST / [!400"},
     {CHUNKED "ffffffffffffffff\r\n", "POST / [!400"},
 };
 
@@ -247,11 +251,18 @@ static void test_limits(void **state)
     expect_repeated(head, "\r\nY:", HTTP1_FIELDS_MAX - 2, "\n\n", "GET / []");
     expect_repeated(head, "\r\nY:", HTTP1_FIELDS_MAX - 1, "\n\n", "!431");
     expect_repeated("", "\r\n", HTTP1_HEAD_MAX, "", "!431");
-    expect_repeated(CHUNKED, "0", HTTP1_CHUNK_LINE_MAX + 1, "", "POST / [!431");
-    expect_repeated(CHUNKED "1;", "a", HTTP1_CHUNK_LINE_MAX, "",
-                    "POST / [!431");
-    expect_repeated(CHUNKED "0\r\n", "Y:\r\n", HTTP1_HEAD_MAX, "",
-                    "POST / [!431");
+}
+
+/* The reader holds these lines outside the memory budget, so they are as short as in etcd. */
+static void test_chunk_framing_limits(void **state)
+{
+    (void)state;
+    expect_repeated(CHUNKED "0;", "a", 4000, "\r\n\r\n", "POST / []");
+    expect_repeated(CHUNKED "0\r\nY:", "a", 4000, "\r\n\r\n", "POST / []");
+    expect_repeated(CHUNKED, "0", 4097, "", "POST / [!400");
+    expect_repeated(CHUNKED "1;", "a", 4096, "", "POST / [!400");
+    expect_repeated(CHUNKED "0\r\nY:", "a", 4096, "", "POST / [!400");
+    expect_repeated(CHUNKED "0\r\n", "Y:\r\n", 1025, "", "POST / [!400");
 }
 
 /* The limit applies to each chunk, because a stream has no end. */
@@ -270,6 +281,7 @@ int main(void)
         cmocka_unit_test(test_examples),
         cmocka_unit_test(test_bare_cr),
         cmocka_unit_test(test_limits),
+        cmocka_unit_test(test_chunk_framing_limits),
         cmocka_unit_test(test_many_chunks),
     };
 
