@@ -84,7 +84,10 @@ int etcd_files_find_received(const char *data_dir, bool *found,
     for (size_t i = 0; i < list.count; i++)
         *found |= etcd_file_kind(list.entries[i].name) == ETCD_FILE_RECEIVED;
     dir_list_close(&list);
-    return err;
+    return err < 0 ? err_wrap(msg, err,
+                              "cannot check for a database from the leader; "
+                              "this user must be able to read the directory")
+                   : 0;
 }
 
 struct data_path etcd_files_unused_path(const char *data_dir, const char *name)
