@@ -3,6 +3,7 @@
  * has no effect on where a message ends, so the library does not receive it. */
 #include "internal.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
@@ -82,6 +83,16 @@ static const struct http1_fault *parse_start_line(struct http1_reader *r)
     return fault;
 }
 
+/* As in Go, the name is a token (RFC 9110, 5.6.2), but may also have spaces. */
+static bool is_trailer_name(const char *name, size_t len)
+{
+    for (size_t i = 0; i < len; i++)
+        if (!isalnum((unsigned char)name[i]) &&
+            strchr("!#$%&'*+-.^_`|~ ", name[i]) == NULL)
+            return false;
+    return len > 0;
+}
+
 static const struct http1_fault *parse_field(struct http1_reader *r)
 {
     const char *line, *value;
@@ -94,7 +105,7 @@ static const struct http1_fault *parse_field(struct http1_reader *r)
         return &http1_malformed;
     /* Trailers are ignored. llhttp would reject a Content-Length among them. */
     if (r->part == HTTP1_TRAILERS)
-        return NULL;
+        return is_trailer_name(line, name_len) ? NULL : &http1_malformed;
     /* RFC 9112, 5.1. */
     if (memchr(line, ' ', name_len) != NULL)
         return &http1_bad_name;

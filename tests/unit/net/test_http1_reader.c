@@ -171,6 +171,8 @@ static const struct example rejected[] = {
     {CHUNKED "1\xe9\r\n", "POST / [!400"},
     {CHUNKED "1 a\r\n", "POST / [!400"},
     {CHUNKED "0\r\nX\r\n\r\n", "POST / [!400"},
+    {CHUNKED "0\r\n: a\r\n\r\n", "POST / [!400"},
+    {CHUNKED "0\r\nGET /a:b HTTP/1.1\r\n\r\n", "POST / [!400"},
     {CHUNKED "ffffffffffffffff\r\n", "POST / [!400"},
 };
 
