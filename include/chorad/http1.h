@@ -25,9 +25,11 @@
  * exceeds them is malformed. */
 #define HTTP1_HEAD_MAX ((size_t)32 << 10)
 #define HTTP1_FIELDS_MAX 128
-/* The limit on the line with a chunk's size and extensions, and on all trailers
- * together. It is that of Go's server. */
+/* The limit on the text of a chunk's size, and on all trailers together. It is
+ * that of Go's server. */
 #define HTTP1_CHUNK_FRAMING_MAX ((size_t)4 << 10)
+/* The limit on a chunk's size line with its extensions, which are not stored. */
+#define HTTP1_CHUNK_LINE_MAX ((size_t)64 << 10)
 
 /* A callback stops the parser by returning a nonzero value. */
 struct http1_events {
@@ -147,7 +149,8 @@ const char *http1_reason(unsigned status);
 
 /* ---- rejected requests ----------------------------------------------- */
 
-/* False if the rejected input does not even begin like an HTTP/1 request. */
+/* False if the rejected input does not even begin like an HTTP/1 request: with
+ * a method, and then a path or a version. */
 bool http1_is_request(const struct http1_reader *r);
 /* Returns the error text of Go's chunked reader for a rejected body. */
 const char *http1_body_error(const struct http1_reader *r);

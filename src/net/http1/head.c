@@ -91,9 +91,12 @@ bool http1_is_request(const struct http1_reader *r)
     while (n < r->line.len &&
            ((line[n] >= 'A' && line[n] <= 'Z') || line[n] == '-'))
         n++;
+    if (n == 0 || n + 1 >= r->line.len || line[n] != ' ')
+        return false;
     /* "PRI" begins the preface of HTTP/2. */
-    return n > 0 && n + 1 < r->line.len && line[n] == ' ' &&
-           !(n == 3 && memcmp(line, "PRI", n) == 0);
+    if (n == 3 && memcmp(line, "PRI", n) == 0)
+        return false;
+    return line[n + 1] == '/' || memmem(line, r->line.len, " HTTP/", 6) != NULL;
 }
 
 const char *http1_body_error(const struct http1_reader *r)

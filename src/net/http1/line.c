@@ -7,6 +7,8 @@
  * end in a bare LF, but those that frame a chunk may not. */
 #include "internal.h"
 
+#include <string.h>
+
 /* Returns the number of bytes before the first control character. */
 static size_t line_text_len(struct bytes in)
 {
@@ -38,12 +40,40 @@ static bool read_line_end(struct http1_reader *r, uint8_t byte)
     return true;
 }
 
+/* Of a chunk's extensions, only the first ";" is stored. */
+static bool is_in_extensions(const struct http1_reader *r)
+{
+    return r->part == HTTP1_CHUNK_SIZE && r->line.len > 0 &&
+           r->line.data[r->line.len - 1] == ';';
+}
+
+/* Returns how many more bytes may be read before a limit is exceeded. The stored
+ * line is outside the memory budget, so only the head may be long. */
+static size_t line_room(const struct http1_reader *r, bool is_head)
+{
+    size_t max = is_head               ? HTTP1_HEAD_MAX
+                 : is_in_extensions(r) ? HTTP1_CHUNK_LINE_MAX
+                                       : HTTP1_CHUNK_FRAMING_MAX;
+
+    return max > r->lines_len ? max - r->lines_len : 0;
+}
+
+static void store_line_text(struct http1_reader *r, struct bytes text)
+{
+    const uint8_t *semicolon =
+        r->part == HTTP1_CHUNK_SIZE ? memchr(text.data, ';', text.len) : NULL;
+
+    if (semicolon != NULL)
+        text.len = (size_t)(semicolon - text.data) + 1;
+    if (!is_in_extensions(r))
+        buf_append(&r->line, text.data, text.len);
+}
+
 const struct http1_fault *http1_line_read(struct http1_reader *r,
                                           struct bytes in, size_t *used)
 {
     bool is_head = r->part == HTTP1_START || r->part == HTTP1_FIELDS;
-    size_t max = is_head ? HTTP1_HEAD_MAX : HTTP1_CHUNK_FRAMING_MAX;
-    size_t room = max - r->lines_len;
+    size_t room = line_room(r, is_head);
     size_t n = 0;
 
     /* A line that begins with white space continues the field (RFC 9112,
@@ -60,7 +90,7 @@ const struct http1_fault *http1_line_read(struct http1_reader *r,
     if (r->line_state == HTTP1_LINE_OPEN && r->part != HTTP1_CHUNK_END)
         n = line_text_len(in);
     if (n > 0) {
-        buf_append(&r->line, in.data, n);
+        store_line_text(r, bytes_of(in.data, n));
         r->begun = true;
     }
     if (n < in.len && !read_line_end(r, in.data[n++]))

@@ -255,16 +255,35 @@ static void test_limits(void **state)
     expect_repeated("", "\r\n", HTTP1_HEAD_MAX, "", "!431");
 }
 
-/* The reader holds these lines outside the memory budget, so they are as short as in etcd. */
 static void test_chunk_framing_limits(void **state)
 {
     (void)state;
-    expect_repeated(CHUNKED "0;", "a", 4000, "\r\n\r\n", "POST / []");
+    expect_repeated(CHUNKED "0;", "a;", 30000, "\r\n\r\n", "POST / []");
     expect_repeated(CHUNKED "0\r\nY:", "a", 4000, "\r\n\r\n", "POST / []");
     expect_repeated(CHUNKED, "0", 4097, "", "POST / [!400");
-    expect_repeated(CHUNKED "1;", "a", 4096, "", "POST / [!400");
+    expect_repeated(CHUNKED "1;", "a", HTTP1_CHUNK_LINE_MAX, "",
+                    "POST / [!400");
     expect_repeated(CHUNKED "0\r\nY:", "a", 4096, "", "POST / [!400");
     expect_repeated(CHUNKED "0\r\n", "Y:\r\n", 1025, "", "POST / [!400");
+}
+
+/* The reader's buffers are outside the memory budget. */
+static void test_extensions_are_not_stored(void **state)
+{
+    static const struct http1_events events = {trace_head, trace_body,
+                                               trace_whole};
+    char *input = mem_printf(CHUNKED "1;%60000s", "");
+    struct trace t = {0};
+    size_t used;
+
+    (void)state;
+    http1_reader_init(&t.reader, HTTP1_REQUEST, &events, &t);
+    assert_int_equal(http1_read(&t.reader, bytes_of_string(input), &used), 0);
+    assert_int_equal(used, strlen(input));
+    assert_true(t.reader.line.cap <= 1024);
+    http1_reader_close(&t.reader);
+    buf_close(&t.events);
+    free(input);
 }
 
 /* The limit applies to each chunk, because a stream has no end. */
@@ -284,6 +303,7 @@ int main(void)
         cmocka_unit_test(test_bare_cr),
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_chunk_framing_limits),
+        cmocka_unit_test(test_extensions_are_not_stored),
         cmocka_unit_test(test_many_chunks),
     };
 
