@@ -150,7 +150,7 @@ const char *http1_reason(unsigned status);
 /* ---- rejected requests ----------------------------------------------- */
 
 /* False if the rejected input does not even begin like an HTTP/1 request: with
- * a method, and then a path or a version. */
+ * a method, and then a path, a URL or a version. */
 bool http1_is_request(const struct http1_reader *r);
 /* Returns the error text of Go's chunked reader for a rejected body. */
 const char *http1_body_error(const struct http1_reader *r);

@@ -182,8 +182,7 @@ static void reading_failed(struct talk *t)
     else if (http1_is_request(&t->reader))
         refuse_talk(t, t->reader.fault);
     else
-        /* Input without even a method and a target is not HTTP, and gets no
-         * response. */
+        /* Input that does not begin like a request gets no response. */
         talk_finish(t);
 }
 

@@ -96,7 +96,8 @@ bool http1_is_request(const struct http1_reader *r)
     /* "PRI" begins the preface of HTTP/2. */
     if (n == 3 && memcmp(line, "PRI", n) == 0)
         return false;
-    return line[n + 1] == '/' || memmem(line, r->line.len, " HTTP/", 6) != NULL;
+    return line[n + 1] == '/' || memmem(line, r->line.len, "://", 3) != NULL ||
+           memmem(line, r->line.len, " HTTP/", 6) != NULL;
 }
 
 const char *http1_body_error(const struct http1_reader *r)

@@ -66,6 +66,7 @@ var Cases = []Case{
 	{"framing fields as trailers", post(chunked, "e\r\n"+body+"\r\n0\r\n"+length+chunked+"X : a\r\n\r\n"), "200+ 404", ""},
 
 	{"CR in a target", line("GET /version\rx HTTP/1.1"), "400", ""},
+	{"CR in an absolute target", line("GET http://a/version\rx HTTP/1.1"), "400", ""},
 	{"CR after the request line", "GET /version HTTP/1.1\rHost: a\r\n\r\n", "400", "none"},
 	{"CR in a name", get("X\rY: a\r\n"), "400", ""},
 	{"CR before a value", post("X: \rx"+length, body), "400", ""},
