@@ -10,4 +10,8 @@
 int image_run_command(int (*run)(const struct invocation *call),
                       const struct invocation *call, struct data_dirs *dirs);
 
+/* Calls image_return_data, and prints a warning if that fails. */
+void image_return_data_or_warn(const char *data_dir, const char *wal_dir,
+                               const char *existing);
+
 #endif

@@ -131,8 +131,8 @@ int issuer_issue_certificate(struct issuer *is)
                                               &s->msg);
 }
 
-/* The file comes first, so that no interruption leaves a password that nobody knows. A user
- * with a certificate gets an unknown one, because one without can never be given any. */
+/* The file is written first, so that an interruption cannot lose the password. A user with a
+ * certificate gets one that is not saved, because a user without a password can never get one. */
 int issuer_issue_password(struct issuer *is)
 {
     struct app_session *s = is->s;

@@ -7,10 +7,19 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+void image_return_data_or_warn(const char *data_dir, const char *wal_dir,
+                               const char *existing)
+{
+    struct errmsg msg = {""};
+
+    if (image_return_data(data_dir, wal_dir, existing, &msg) < 0)
+        (void)fprintf(stderr, "Warning: some files still belong to root: %s\n",
+                      msg.text);
+}
+
 int image_run_command(int (*run)(const struct invocation *call),
                       const struct invocation *call, struct data_dirs *dirs)
 {
-    struct errmsg msg = {""};
     char *data_dir;
     char *wal_dir;
     char *existing;
@@ -24,10 +33,8 @@ int image_run_command(int (*run)(const struct invocation *call),
     *dirs = (struct data_dirs){data_dir, wal_dir};
     status = run(call);
     *dirs = (struct data_dirs){0};
-    if (status == EXIT_OK &&
-        image_return_data(data_dir, wal_dir, existing, &msg) < 0)
-        (void)fprintf(stderr, "Warning: some files still belong to root: %s\n",
-                      msg.text);
+    if (status == EXIT_OK)
+        image_return_data_or_warn(data_dir, wal_dir, existing);
     free(existing);
     free(data_dir);
     free(wal_dir);

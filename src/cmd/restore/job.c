@@ -7,7 +7,6 @@
 #include "chorad/base/quote.h"
 #include "cmd/image.h"
 #include "cmd/snapshot.h"
-#include "server/image.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -206,7 +205,6 @@ static int restore_as_member(struct restore_job *job, struct errmsg *msg)
 {
     const struct restore_request *request = &job->request;
     char *existing = file_nearest_existing(request->data_dir);
-    struct errmsg why = {""};
     int err = restore_replaces_cluster(job) ? restore_whole_cluster(job, msg)
                                             : restore_one_of_several(job, msg);
 
@@ -215,10 +213,9 @@ static int restore_as_member(struct restore_job *job, struct errmsg *msg)
         (void)fflush(stdout);
         print_single_member_hint(job);
     }
-    if (err == 0 && image_return_data(request->data_dir, request->wal_dir,
-                                      existing, &why) < 0)
-        (void)fprintf(stderr, "Warning: some files still belong to root: %s\n",
-                      why.text);
+    if (err == 0)
+        image_return_data_or_warn(request->data_dir, request->wal_dir,
+                                  existing);
     free(existing);
     return err;
 }

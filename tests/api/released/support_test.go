@@ -27,8 +27,8 @@ func living(cluster *harness.Cluster, but ...*harness.Server) []string {
 	return endpoints
 }
 
-// auditAll compares each living member with the book. What has been answered
-// to nobody may still happen until a write of a new leader is there.
+// auditAll compares each running member with the ledger. A write that got no
+// response may still commit, until a new leader has committed a write.
 func auditAll(t *testing.T, cluster *harness.Cluster, book *ledger.Book,
 	round int) {
 	t.Helper()

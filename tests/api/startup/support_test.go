@@ -17,9 +17,9 @@ import (
 	"chorad.tests/api/harness"
 )
 
-// busy writes at the members until it is told to stop, and says how long the
-// longest write took. None may fail: etcd loses what is forwarded to a leader
-// that just hands over, it is let off.
+// busy writes to the members until stop is called, which returns the duration of
+// the longest write. No write may fail, except on etcd, which loses writes that
+// are forwarded during a leadership transfer.
 func busy(t *testing.T, members []*harness.Server) (stop func() time.Duration) {
 	t.Helper()
 	var group sync.WaitGroup
