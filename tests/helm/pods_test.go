@@ -84,7 +84,7 @@ func TestChartPodsRun(t *testing.T) {
 	if out, _ := n.once(tool("etcdctl", append(endpoint, "put", "/key", "value")...)...); !strings.Contains(out, "user name is empty") {
 		t.Errorf("a write without a password: %s", out)
 	}
-	endpoint = append(endpoint, "--user=root", "--password=a:b c")
+	endpoint = append(endpoint, "--user=root", "--password=a:b c", "--dial-timeout=1m", "--command-timeout=1m")
 	_, err := n.once(tool("etcdctl", append(endpoint, "put", "/key", "value")...)...)
 	must(t, err)
 

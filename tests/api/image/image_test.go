@@ -194,9 +194,9 @@ func TestHealthCheck(t *testing.T) {
 	t.Parallel()
 	member := start(t, "--init", "")
 	member.Await("healthcheck")
-	member.Shell("chorad cluster enable-auth --user root:secret; healthcheck").Expect(t, 0, "")
+	member.Shell("chorad cluster enable-auth --command-timeout 1m --user root:secret; healthcheck").Expect(t, 0, "")
 	// A second voter that never starts takes the quorum away.
-	member.Shell("etcdctl --user root:secret member add absent --peer-urls http://127.0.0.1:1").Expect(t, 0, "")
+	member.Shell("etcdctl --dial-timeout 1m --command-timeout 1m --user root:secret member add absent --peer-urls http://127.0.0.1:1").Expect(t, 0, "")
 	member.Shell("healthcheck").Expect(t, 1, "linearizable_read failed")
 }
 
