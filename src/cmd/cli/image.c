@@ -13,7 +13,10 @@ void image_return_data_or_warn(const char *data_dir, const char *wal_dir,
     struct errmsg msg = {""};
 
     if (image_return_data(data_dir, wal_dir, existing, &msg) < 0)
-        (void)fprintf(stderr, "Warning: some files still belong to root: %s\n",
+        (void)fprintf(stderr,
+                      "Warning: some files still belong to root: %s\n"
+                      "Give them to the member's user with chown before you "
+                      "start the member.\n",
                       msg.text);
 }
 
