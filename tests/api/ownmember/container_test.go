@@ -33,7 +33,7 @@ func newContainer(t *testing.T) *container {
 	c.set("CHORAD_IMAGE=true", "CHORAD_KEEP_ROOT=true", "ETCD_NAME=m1", "ETCD_DATA_DIR="+c.DataDir,
 		"ETCD_LISTEN_PEER_URLS="+c.PeerURL, "ETCD_INITIAL_ADVERTISE_PEER_URLS="+c.PeerURL,
 		"ETCD_LISTEN_CLIENT_URLS="+c.url("http", "127.0.0.1"), "ETCD_ADVERTISE_CLIENT_URLS="+c.url("http", "127.0.0.1"),
-		"ETCD_LISTEN_METRICS_URLS="+metrics,
+		"ETCD_LISTEN_METRICS_URLS="+metrics, "ETCD_BCRYPT_COST=4",
 		"CHORAD_APP_DIR="+c.path("apps"), fmt.Sprintf("CHORAD_APP_ENDPOINTS=localhost:%d", c.port))
 	return c
 }

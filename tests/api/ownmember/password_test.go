@@ -24,5 +24,5 @@ func TestEnableAuthAsksForThePasswordTwice(t *testing.T) {
 	c.enableAuthTyping("secrte", "secret").Expect(t, 128, "the two passwords differ")
 	c.exec("etcdctl --endpoints $ETCD_ADVERTISE_CLIENT_URLS auth status").Expect(t, 0, "Status: false")
 	c.enableAuthTyping("secret", "secret").Expect(t, 0, "authentication is enabled")
-	c.exec("etcdctl --endpoints $ETCD_ADVERTISE_CLIENT_URLS --dial-timeout 1m --command-timeout 1m --user root:secret auth status").Expect(t, 0, "Status: true")
+	c.exec("etcdctl --endpoints $ETCD_ADVERTISE_CLIENT_URLS --user root:secret auth status").Expect(t, 0, "Status: true")
 }
