@@ -133,7 +133,7 @@ int issuer_issue_certificate(struct issuer *is)
 
 /* The file is written first, so that an interruption cannot lose the password. A user with a
  * certificate gets a password that is not saved, because a user that is created without a
- * password can never get one. */
+ * password cannot be given a password later. */
 int issuer_issue_password(struct issuer *is)
 {
     struct app_session *s = is->s;

@@ -83,12 +83,16 @@ static const struct http1_fault *parse_start_line(struct http1_reader *r)
     return fault;
 }
 
-/* As in Go, the name is a token (RFC 9110, 5.6.2), but may also have spaces. */
+bool http1_is_token_char(uint8_t c)
+{
+    return isalnum(c) || (c != 0 && strchr("!#$%&'*+-.^_`|~", c) != NULL);
+}
+
+/* As in Go, the name is a token, but may also have spaces. */
 static bool is_trailer_name(const char *name, size_t len)
 {
     for (size_t i = 0; i < len; i++)
-        if (!isalnum((unsigned char)name[i]) &&
-            strchr("!#$%&'*+-.^_`|~ ", name[i]) == NULL)
+        if (!http1_is_token_char((uint8_t)name[i]) && name[i] != ' ')
             return false;
     return len > 0;
 }

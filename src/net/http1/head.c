@@ -88,7 +88,7 @@ bool http1_is_request(const struct http1_reader *r)
 
     if (r->part != HTTP1_START)
         return true;
-    while (n < r->line.len && (isalpha(line[n]) || line[n] == '-'))
+    while (n < r->line.len && http1_is_token_char(line[n]))
         n++;
     if (n == 0 || n + 1 >= r->line.len || line[n] != ' ')
         return false;

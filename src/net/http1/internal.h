@@ -29,6 +29,8 @@ const struct http1_fault *http1_line_read(struct http1_reader *r,
 
 /* ---- fields.c ------------------------------------------------------------ */
 
+/* True for a character of a method or a field name (RFC 9110, 5.6.2). */
+bool http1_is_token_char(uint8_t c);
 /* Parses the complete current line, and stores the parts that callers need. */
 const struct http1_fault *http1_line_parse(struct http1_reader *r);
 
