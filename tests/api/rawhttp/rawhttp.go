@@ -86,7 +86,8 @@ var Cases = []Case{
 	{"head above the limit", get("X: " + strings.Repeat("a", 33000) + "\r\n"), "431", "200 404"},
 	{"length and chunks", post(length+chunked, chunks), "400", "200+ 404"},
 	{"unknown method", line("BREW /version HTTP/1.1"), "400", "405 404"},
-	{"method in lower case, with a digit and a symbol", line("get_2 /version HTTP/1.1"), "400", "405 404"},
+	{"method in lower case", line("get /version HTTP/1.1"), "400", "405 404"},
+	{"method with a digit and a symbol", line("get_2 /version HTTP/1.1"), "400", "405 404"},
 }
 
 // Send returns the result of the input, in the form of Case.Want.
