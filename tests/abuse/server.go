@@ -5,13 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"chorad.tests/loopback"
 )
 
 // server is one process under test, alone in its cluster, with a directory of
@@ -23,39 +24,20 @@ type server struct {
 	exited chan struct{} // closed when the process has been waited for
 }
 
-// host is a loopback address that only this process uses, so no other test can
-// take a port between freePorts and the server's startup.
-var host = fmt.Sprintf("127.%d.%d.%d", 128+os.Getpid()>>16, os.Getpid()>>8&255,
-	os.Getpid()&255)
-
-// freePorts finds ports that nobody listens on right now.
-func freePorts(n int) ([]int, error) {
-	ports := make([]int, n)
-	for i := range ports {
-		l, err := net.Listen("tcp", host+":0")
-		if err != nil {
-			return nil, err
-		}
-		defer l.Close()
-		ports[i] = l.Addr().(*net.TCPAddr).Port
-	}
-	return ports, nil
-}
-
 // startServer starts binary and waits until it answers a put.
 func startServer(ctx context.Context, binary, under string) (*server, error) {
-	ports, err := freePorts(2)
-	if err != nil {
+	addr, clientErr := loopback.ReserveAddress()
+	peerAddr, peerErr := loopback.ReserveAddress()
+	if err := errors.Join(clientErr, peerErr); err != nil {
 		return nil, err
 	}
 	dir, err := os.MkdirTemp(under, "abuse-")
 	if err != nil {
 		return nil, err
 	}
-	s := &server{addr: fmt.Sprintf("%s:%d", host, ports[0]), dir: dir,
-		exited: make(chan struct{})}
+	s := &server{addr: addr, dir: dir, exited: make(chan struct{})}
 	client := "http://" + s.addr
-	peer := fmt.Sprintf("http://%s:%d", host, ports[1])
+	peer := "http://" + peerAddr
 	s.cmd = exec.Command(binary, "--name", "abused",
 		"--data-dir", filepath.Join(dir, "data"),
 		"--listen-client-urls", client, "--advertise-client-urls", client,

@@ -3,6 +3,7 @@ module chorad.tests/api
 go 1.26.0
 
 require (
+	chorad.tests/loopback v0.0.0
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/gorilla/websocket v1.5.3
 	go.etcd.io/bbolt v1.5.0
@@ -28,3 +29,5 @@ require (
 	golang.org/x/text v0.43.0 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260803160001-6ac0973c030d // indirect
 )
+
+replace chorad.tests/loopback => ../loopback

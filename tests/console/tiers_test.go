@@ -4,14 +4,12 @@ package console
 
 import (
 	"cmp"
-	"fmt"
-	"net"
 	"os"
-	"path/filepath"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"chorad.tests/loopback"
 )
 
 // patience limits every wait. It is far above the server's own timeouts.
@@ -58,42 +56,11 @@ func useTmpfs() (remove func()) {
 	return func() { os.RemoveAll(dir) }
 }
 
-// The range and the lock file are those of tests/api/harness/ports.go. The range is below the
-// kernel's ephemeral ports, and a process locks one byte for each of its ports until it exits.
-const firstPort, portCount = 10000, 22000
-
-// Chromium refuses to connect to this port, with ERR_UNSAFE_PORT.
-const blockedPort = 10080
-
-var ports = struct {
-	sync.Mutex
-	path  string // is set before useTmpfs changes TMPDIR
-	locks *os.File
-	next  int
-}{path: filepath.Join(os.TempDir(), fmt.Sprint("chorad-test-ports-", os.Getuid())), next: firstPort}
-
-// freePort reserves a port of 127.0.0.1 that Chromium can use.
+// freePort reserves a port of 127.0.0.1.
 func freePort() int {
-	ports.Lock()
-	defer ports.Unlock()
-	if ports.locks == nil {
-		locks, err := os.OpenFile(ports.path, os.O_CREATE|os.O_WRONLY, 0o600)
-		if err != nil {
-			panic(err)
-		}
-		ports.locks = locks
+	port, err := loopback.ReservePort()
+	if err != nil {
+		panic(err)
 	}
-	for ports.next < firstPort+portCount {
-		port := ports.next
-		ports.next++
-		lock := syscall.Flock_t{Type: syscall.F_WRLCK, Start: int64(port), Len: 1}
-		if port == blockedPort || syscall.FcntlFlock(ports.locks.Fd(), syscall.F_SETLK, &lock) != nil {
-			continue
-		}
-		if listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
-			listener.Close()
-			return port
-		}
-	}
-	panic("no free port found")
+	return port
 }

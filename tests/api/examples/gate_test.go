@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"chorad.tests/api/harness"
+	"chorad.tests/loopback"
 )
 
 // gate is a set of TCP proxies. While it is closed, they drop every connection.
@@ -53,7 +54,7 @@ func (g *gate) restrict(target string) {
 // forward starts a proxy to the target, and returns its endpoint. The host must be in the
 // target's certificate.
 func (g *gate) forward(host, target string) string {
-	listener, err := harness.Listen(fmt.Sprintf("%s:%d", host, harness.FreePorts(g.t, 1)[0]))
+	listener, err := loopback.Listen(fmt.Sprintf("%s:%d", host, harness.FreePorts(g.t, 1)[0]))
 	harness.Must(g.t, err)
 	g.t.Cleanup(func() { _ = listener.Close() })
 	go func() {

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"chorad.tests/api/harness"
+	"chorad.tests/loopback"
 )
 
 // leaseProxy forwards every call to a member, except for the heartbeats and renewals that it is
@@ -35,7 +36,7 @@ type leaseProxy struct {
 func startLeaseProxy(t *testing.T, member *clientv3.Client) *leaseProxy {
 	p := &leaseProxy{member: member.ActiveConnection(), endpoint: harness.FreeAddress(t),
 		held: make(chan func(context.Context) error, 1)}
-	listener, err := harness.Listen(p.endpoint)
+	listener, err := loopback.Listen(p.endpoint)
 	harness.Must(t, err)
 	server := grpc.NewServer(grpc.UnknownServiceHandler(p.forward))
 	go func() { _ = server.Serve(listener) }()
@@ -169,7 +170,7 @@ func testDelayedHeartbeat(t *testing.T, command []string) {
 // at the endpoint that never responds.
 func testSilentFirstEndpoint(t *testing.T, command []string) {
 	member := harness.Start(t, harness.Options{})
-	silent, err := harness.Listen(harness.FreeAddress(t))
+	silent, err := loopback.Listen(harness.FreeAddress(t))
 	harness.Must(t, err)
 	defer silent.Close()
 	r := newRegistry(t, member)

@@ -13,6 +13,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"chorad.tests/loopback"
 )
 
 // movePeerPort makes the member listen at `back` from its next startup. Its peer URL stays at `front`.
@@ -45,7 +47,7 @@ func relay(caller, member net.Conn) {
 // It closes both connections when `carry` returns.
 func proxyTCP(t testing.TB, front, back string, carry func(caller, member net.Conn)) {
 	t.Helper()
-	listener, err := Listen(front)
+	listener, err := loopback.Listen(front)
 	Must(t, err)
 	t.Cleanup(func() { listener.Close() })
 	go acceptAll(listener, func(caller net.Conn) {

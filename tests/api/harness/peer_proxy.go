@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"chorad.tests/loopback"
 )
 
 // PeerProxy is a TCP proxy in front of one member's peer port. It keeps a
@@ -94,7 +96,7 @@ func (p *PeerProxy) forward(client net.Conn) {
 // Start listens at the peer URL.
 func (p *PeerProxy) Start(t testing.TB) {
 	t.Helper()
-	listener, err := Listen(p.front)
+	listener, err := loopback.Listen(p.front)
 	Must(t, err)
 	p.mu.Lock()
 	p.listener = listener

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"chorad.tests/api/harness"
+	"chorad.tests/loopback"
 )
 
 const (
@@ -128,7 +129,7 @@ func requireNoSecrets(t *testing.T, token string, hosts ...*harness.ManagedHost)
 func fakeJoinPort(at, from *harness.ManagedHost, pair string, ca []byte) func() string {
 	cert, err := tls.LoadX509KeyPair(from.File(pair+".pem"), from.File(pair+".key"))
 	harness.Must(at.T, err)
-	port, err := harness.Listen(at.Port(3))
+	port, err := loopback.Listen(at.Port(3))
 	harness.Must(at.T, err)
 	listener := tls.NewListener(port, &tls.Config{Certificates: []tls.Certificate{cert}})
 	var requests strings.Builder

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +11,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+
+	"chorad.tests/loopback"
 )
 
 // A member is one process of a cluster of three.
@@ -24,12 +25,8 @@ type member struct {
 type cluster []*member
 
 func freeURL() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	defer l.Close()
-	return "http://" + l.Addr().String(), nil
+	address, err := loopback.ReserveAddress()
+	return "http://" + address, err
 }
 
 func place(dir string, n int) (cluster, error) {

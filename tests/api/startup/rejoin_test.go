@@ -19,6 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"chorad.tests/api/harness"
+	"chorad.tests/loopback"
 )
 
 const (
@@ -513,7 +514,7 @@ func TestRejoinLearnerWaitsAndShowsInConsole(t *testing.T) {
 	}
 	harness.PutOnce(t, lost, "before")
 	harness.EmptyMembers(t, lost)
-	listener, err := harness.Listen(strings.TrimPrefix(lost.PeerURL, "http://"))
+	listener, err := loopback.Listen(strings.TrimPrefix(lost.PeerURL, "http://"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"chorad.tests/api/harness"
+	"chorad.tests/loopback"
 )
 
 func TestOnForgottenAndOff(t *testing.T) {
@@ -178,7 +179,7 @@ func TestNoDowngrade(t *testing.T) {
 	l.launchWithTLS(l.Members[0])
 	awaitHTTPS(t, l.Members[0], l.Members[0])
 	peer.Kill()
-	listener, err := harness.Listen(strings.TrimPrefix(peer.PeerURL, "http://"))
+	listener, err := loopback.Listen(strings.TrimPrefix(peer.PeerURL, "http://"))
 	harness.Must(t, err)
 	defer listener.Close()
 	deadline := time.Now().Add(harness.Patience())

@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"chorad.tests/loopback"
 )
 
 var apiToken = rand.Text()
@@ -23,7 +25,7 @@ func startAPIServer(ctx context.Context, b *bench, s *server) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	port, err := freePort()
+	port, err := loopback.ReservePort()
 	if err != nil {
 		return nil, err
 	}

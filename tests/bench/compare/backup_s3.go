@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"chorad.tests/loopback"
 )
 
 type s3Server struct {
@@ -26,8 +28,8 @@ func backupURLFlag(prefix string) string { return "--backup-url=s3://bench/" + p
 // startS3 also sets the environment, so that later processes use only this server.
 func startS3(ctx context.Context, b *bench) (*s3Server, error) {
 	const region, keyID, secret = "us-east-1", "bench", "bench-secret"
-	port, err := freePort()
-	addr, dir := fmt.Sprintf("127.0.0.1:%d", port), filepath.Join(b.dir, "s3")
+	addr, err := loopback.ReserveAddress()
+	dir := filepath.Join(b.dir, "s3")
 	for name, value := range map[string]string{"AWS_ENDPOINT_URL_S3": "http://" + addr, "AWS_REGION": region,
 		"AWS_ACCESS_KEY_ID": keyID, "AWS_SECRET_ACCESS_KEY": secret, "AWS_SESSION_TOKEN": "", "no_proxy": "*"} {
 		err = errors.Join(err, os.Setenv(name, value))

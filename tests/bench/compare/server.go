@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"chorad.tests/loopback"
 )
 
 // A server is one process of one of the two programs, with its directory.
@@ -79,26 +80,16 @@ func (s *server) flags() []string {
 	return flags
 }
 
-func freePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port, nil
-}
-
 // place gives the server its ports.
 func (s *server) place() error {
-	client, err := freePort()
+	client, err := loopback.ReserveAddress()
 	if err != nil {
 		return err
 	}
-	peer, err := freePort()
-	s.addr = fmt.Sprintf("127.0.0.1:%d", client)
-	s.peer = s.url(fmt.Sprintf("127.0.0.1:%d", peer))
+	peer, err := loopback.ReserveAddress()
+	s.addr, s.peer = client, s.url(peer)
 	if err == nil && s.proxied {
-		if s.proxy, err = newPeerProxy(fmt.Sprintf("127.0.0.1:%d", peer), s.peerDelay); err == nil {
+		if s.proxy, err = newPeerProxy(peer, s.peerDelay); err == nil {
 			s.peer = s.url(s.proxy.listener.Addr().String())
 		}
 	}
