@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -150,10 +149,7 @@ func TestStartupUnrepairableStoreStaysLocal(t *testing.T) {
 		victim.DataDir = filepath.Join(disk, "data")
 		harness.RunWithKey(t, cluster, false)
 		harness.StoreKey(t, harness.NewClient(t, victim), "key", victim)
-		var space syscall.Statfs_t
-		harness.Must(t, syscall.Statfs(disk, &space))
-		harness.MustRun(t, "fallocate", "-l", fmt.Sprint(int64(space.Bavail)*space.Bsize-8<<20),
-			filepath.Join(disk, "ballast"))
+		nearlyFillDisk(t, disk, victim)
 		harness.DamageKey(t, victim, "key")
 		requireOnlyVotes(t, cluster, victim)
 	})

@@ -6,9 +6,11 @@ package startup
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -81,4 +83,21 @@ func requireWritesContinue(t *testing.T, at *harness.Server) {
 		}
 		harness.PutOnce(t, at, "continued")
 	}
+}
+
+// nearlyFillDisk leaves 8 MiB free on the disk of a running member, and returns the file that
+// takes the rest. It first waits for the next WAL segment, which the member allocates in the
+// background, because the free space changes until then.
+func nearlyFillDisk(t *testing.T, disk string, s *harness.Server) (ballast string) {
+	t.Helper()
+	harness.AwaitCondition(t, s, "it has allocated its next WAL segment", func() bool {
+		// On tmpfs, fallocate sets the size last.
+		next, err := os.Stat(filepath.Join(harness.WALDirOf(s), "0.tmp"))
+		return err == nil && next.Size() > 0
+	})
+	var space syscall.Statfs_t
+	harness.Must(t, syscall.Statfs(disk, &space))
+	ballast = filepath.Join(disk, "ballast")
+	harness.MustRun(t, "fallocate", "-l", fmt.Sprint(int64(space.Bavail)*space.Bsize-8<<20), ballast)
+	return ballast
 }

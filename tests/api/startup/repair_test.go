@@ -5,13 +5,11 @@ package startup
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -389,11 +387,7 @@ func TestRepairNeedsFreeSpace(t *testing.T) {
 	}
 	harness.AwaitSources(t, cluster)
 	harness.StoreKey(t, harness.NewClient(t, victim), "key", victim)
-	var space syscall.Statfs_t
-	ballast, err := os.Create(filepath.Join(disk, "ballast"))
-	harness.MustCall(t)(ballast, errors.Join(err, syscall.Statfs(disk, &space)))
-	defer ballast.Close()
-	harness.Must(t, syscall.Fallocate(int(ballast.Fd()), 0, 0, int64(space.Bavail)*space.Bsize-8<<20))
+	ballast := nearlyFillDisk(t, disk, victim)
 
 	harness.DamageKey(t, victim, "key")
 	readCode(t, victim, "key")
@@ -404,7 +398,7 @@ func TestRepairNeedsFreeSpace(t *testing.T) {
 		t.Error("the member restarted without room for a repair")
 	}
 
-	harness.Must(t, ballast.Truncate(0))
+	harness.Must(t, os.Remove(ballast))
 	harness.AwaitRepairs(t, victim, 1)
 	harness.PutOnce(t, victim, "after the repair")
 	requireNoAlarm(t, cluster)
