@@ -81,16 +81,22 @@ func TestCreate(t *testing.T) {
 	}
 }
 
+// startRename opens the dialog for the key that is shown, and types the new name.
+func (u *user) startRename(name string) {
+	u.t.Helper()
+	u.until(`document.querySelector(".facts")`)
+	u.click("css:.value [aria-haspopup=menu]")
+	u.click("Rename…")
+	u.write("New name", name)
+}
+
 // Renaming a key that somebody writes meanwhile loses nothing.
 func TestRename(t *testing.T) {
 	m := shared(t)
 	m.put("/rename/old", "1")
 	m.put("/rename/taken", "there")
 	u := visit(t, m, "#/keys?in=/rename/&key=/rename/old")
-	u.until(`document.querySelector(".facts")`)
-	u.click("css:.value [aria-haspopup=menu]")
-	u.click("Rename…")
-	u.write("New name", "/rename/taken")
+	u.startRename("/rename/taken")
 	u.click("Rename")
 	u.see("A key with this name already exists")
 	u.write("New name", "/rename/new")
@@ -102,9 +108,7 @@ func TestRename(t *testing.T) {
 	}
 	u.click("Cancel")
 	u.until(`/Version\s+2/.test(document.querySelector(".facts").innerText)`)
-	u.click("css:.value [aria-haspopup=menu]")
-	u.click("Rename…")
-	u.write("New name", "/rename/new")
+	u.startRename("/rename/new")
 	u.click("Rename")
 	u.see("Renamed")
 	_, old := m.get("/rename/old")

@@ -256,6 +256,7 @@ func TestBuildTransaction(t *testing.T) {
 	u.write("css:fieldset:nth-child(2) input[aria-label=Key]", "/build/b")
 	u.write("css:fieldset:nth-child(2) input[aria-label=Value]", `two "words"`)
 	u.click("Add: Then")
+	u.until(`document.querySelector("fieldset:nth-child(2) .row:nth-child(3) input[aria-label=Key]")`)
 	choose("Type", "get")
 	u.until(`document.querySelectorAll("dialog select[aria-label='Range']").length === 2`)
 	choose("Range", "prefix")

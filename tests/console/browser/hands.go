@@ -27,7 +27,7 @@ const find = `(name) => {
 		const box = one.getBoundingClientRect();
 		const [x, y] = [box.left + box.width / 2, box.top + box.height / 2];
 		const top = document.elementFromPoint(x, y);
-		if (box.width && top && (one.contains(top) || top.closest("label")?.contains(one)) && !one.disabled) return [x, y];
+		if (box.width && top && (one.contains(top) || top.closest("label")?.contains(one)) && !one.matches(":disabled, [aria-disabled=true]")) return [x, y];
 	}
 	return null;
 }`

@@ -53,14 +53,31 @@ function handle(event) {
   }
 }
 
-export const listenToKeys = () => addEventListener("keydown", handle);
+/**
+ * A held Enter would confirm the dialog that it has opened, or repeat an action.
+ * @param {KeyboardEvent} event
+ */
+function ignoreHeldEnter(event) {
+  if (event.key !== "Enter" || !event.repeat) return;
+  if (event.target instanceof Element && event.target.closest("textarea, .CodeMirror")) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+export function listenToKeys() {
+  addEventListener("keydown", ignoreHeldEnter, { capture: true });
+  addEventListener("keydown", handle);
+}
 
 /**
  * For a field: Enter does something. What gives false would end each other key here.
  * @param {() => void} run
  */
 export const onEnter = (run) => (/** @type {KeyboardEvent} */ event) => {
-  if (event.key === "Enter") run();
+  if (event.key !== "Enter") return;
+  // If `run` closes a dialog, the key would otherwise press the button that gets the focus.
+  event.preventDefault();
+  run();
 };
 
 /**

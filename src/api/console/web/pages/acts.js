@@ -33,14 +33,14 @@ function askLoss({ title, count, inside, run }) {
     if (!ready()) return;
     busy = true;
     try {
-      if (await run()) dismiss();
+      if (await run()) dialog.close();
     } catch (error) {
       complain(error);
     }
     busy = false;
     m.redraw();
   };
-  ask(() => m(Dialog, {
+  const dialog = ask(() => m(Dialog, {
     title, onclose: dismiss, foot: [m("button", { onclick: dismiss }, texts.cancel), m("button.loss", {
       disabled: !ready(), onclick: go, oncreate: ({ dom }) => dom.focus(),
     }, texts.remove.go)],
@@ -137,14 +137,16 @@ export async function askRemoveFolder(prefix) {
 
 /** @param {KeyValue} kv @param {boolean} keep */
 export function askMove(kv, keep) {
-  let [name, fault] = [show(kv.key), ""];
+  let [name, fault, busy] = [show(kv.key), "", false];
   const go = async () => {
+    if (busy) return;
+    [busy, fault] = [true, ""];
     try {
       const to = read(name);
       const { done, now } = await write(move(kv, to, keep));
       if (!done) fault = now[1] ? texts.move.exists : texts.move.changed;
       else {
-        dismiss();
+        dialog.close();
         tell(keep ? texts.move.copied : texts.move.renamed);
         location.hash = here({ key: to });
         after.change();
@@ -152,9 +154,11 @@ export function askMove(kv, keep) {
     } catch (error) {
       fault = texts.explain(error);
     }
+    busy = false;
+    if (fault && !dialog.isOpen()) complain(fault);
     m.redraw();
   };
-  ask(() => m(Dialog, {
+  const dialog = ask(() => m(Dialog, {
     title: keep ? texts.move.copy : texts.move.rename, onclose: dismiss, foot: [m(
       "button", { onclick: dismiss }, texts.cancel,
     ),

@@ -54,6 +54,8 @@ export function EditForm({ attrs: first }) {
   const old = kept(id);
   let draft = old ?? begin(first.base, first.folder);
   let busy = false;
+  /** @type {ReturnType<typeof ask> | undefined} The latest dialog that can end the edit. */
+  let dialog;
   let unbind = () => {};
 
   const change = () => keep(id, draft);
@@ -63,7 +65,7 @@ export function EditForm({ attrs: first }) {
   );
   const leave = (/** @type {string | null} */ key) => {
     forget(id);
-    dismiss();
+    dialog?.close();
     first.ondone(key);
   };
 
@@ -102,7 +104,7 @@ export function EditForm({ attrs: first }) {
     const [changes, lease] = [reviewOf(draft, bytes), plannedLease(draft)];
     // A lease that is yet to be granted has no ID to put into a command.
     const tools = lease !== null && toolsOf(planned(lease));
-    ask(() => m(Dialog, {
+    dialog = ask(() => m(Dialog, {
       title: texts.edit.reviewTitle, size: "wide", onclose: dismiss,
       foot: [m("button", { onclick: dismiss }, texts.back), m("button.main", {
         onclick: commit, disabled: busy, oncreate: ({ dom }) => dom.focus(),
@@ -120,7 +122,7 @@ export function EditForm({ attrs: first }) {
    */
   const settle = (theirs, key) => {
     if (!draft.base) {
-      ask(() => m(Dialog, {
+      dialog = ask(() => m(Dialog, {
         title: texts.edit.exists, size: "small", onclose: dismiss,
         foot: [
           m("button", { onclick: dismiss }, texts.back),

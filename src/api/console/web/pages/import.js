@@ -81,7 +81,7 @@ export function askImport() {
     await found.run(how);
     after.change();
     if (found.changed.length) return;
-    dismiss();
+    dialog.close();
     tell(t.imported(found.written));
   });
 
@@ -119,7 +119,7 @@ export function askImport() {
     m("p.dim", t.again),
   ];
 
-  ask(() => {
+  const dialog = ask(() => {
     const wrote = found !== undefined && (found.written > 0 || found.changed.length > 0);
     return m(Dialog, {
       title: t.import + (file ? " " + file.name : ""), size: found ? "wide" : undefined, onclose: close, foot: [

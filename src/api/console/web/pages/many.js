@@ -59,7 +59,7 @@ function askMany({ title, go, rows, ready, inside, parts }) {
     running = null;
     left = left.filter((row) => !done.has(row.key));
     if (!left.length) {
-      dismiss();
+      dialog.close();
       tell(t.done(done.size));
     }
     after.change();
@@ -69,7 +69,7 @@ function askMany({ title, go, rows, ready, inside, parts }) {
     running?.abort();
     dismiss();
   };
-  ask(() => m(Dialog, {
+  const dialog = ask(() => m(Dialog, {
     title: title(rows.length), onclose: close, foot: [
       m("button", { onclick: close }, texts.cancel),
       m("button.main", { disabled: !can(), onclick: run }, done.size || changed.length ? texts.retry : go),

@@ -27,22 +27,34 @@ export const Dialog = {
   ]),
 };
 
-/** @type {(() => any) | null} */
+/** @type {{view: () => any, key: number, element?: HTMLDialogElement} | null} */
 let asked = null;
+let lastKey = 0;
 
 /**
- * Shows what `view` draws over the page until `dismiss`.
+ * Shows what `view` draws over the page until `dismiss`. An asynchronous action must use the
+ * returned handle, because the user may have closed this dialog and opened another.
  * @param {() => any} view
+ * @returns {{isOpen: () => boolean, close: () => void}}
  */
 export function ask(view) {
-  asked = view;
+  const own = asked = { view, key: ++lastKey };
+  const isOpen = () => asked === own;
   m.redraw();
+  return { isOpen, close: () => { if (isOpen()) dismiss(); } };
 }
 
+/** Closes the dialog at once. Until the next redraw, it would keep the focus and take key presses. */
 export function dismiss() {
+  asked?.element?.close();
   asked = null;
   m.redraw();
 }
 
-/** Where the dialog stands in the page. */
-export const Asked = { view: () => asked && asked() };
+/** Renders the open dialog. The key gives each dialog an element of its own. */
+export const Asked = {
+  view: () => {
+    const own = asked;
+    return own ? [m.fragment({ key: own.key, oncreate: ({ dom }) => { own.element = dom; } }, [own.view()])] : [];
+  },
+};

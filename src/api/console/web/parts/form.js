@@ -2,7 +2,7 @@
 import m from "mithril";
 import { Command } from "./command.js";
 import { Dialog, ask, dismiss } from "./dialog.js";
-import { tell } from "./notice.js";
+import { complain, tell } from "./notice.js";
 import { texts } from "../texts.js";
 
 /**
@@ -54,16 +54,17 @@ export function askFor({ title, go, fields = [], loss, about, command, ready, ru
     [busy, fault] = [true, ""];
     try {
       const done = await run(values);
-      dismiss();
+      dialog.close();
       if (typeof done === "function") done();
       else if (done) tell(done);
     } catch (error) {
-      fault = texts.explain(error);
+      if (dialog.isOpen()) fault = texts.explain(error);
+      else complain(error);
     }
     busy = false;
     m.redraw();
   };
-  ask(() => m(Dialog, { title, onclose: dismiss }, m("form.fields", { onsubmit: submit }, [
+  const dialog = ask(() => m(Dialog, { title, onclose: dismiss }, m("form.fields", { onsubmit: submit }, [
     about && m("div.fields", about(values)),
     ...fields.map((field, i) => m("div", draw(field, values, i === 0))),
     fault && m("p.fault[role=alert]", fault),
@@ -73,7 +74,9 @@ export function askFor({ title, go, fields = [], loss, about, command, ready, ru
       m(
         "button",
         {
-          class: loss ? "loss" : "main", disabled: !can(),
+          // A browser ignores Enter in a form whose button is `disabled`, and the redraw that
+          // enables the button can come after that key. So it stays enabled, and `submit` checks the state.
+          class: loss ? "loss" : "main", "aria-disabled": String(!can()),
           oncreate: ({ dom }) => !fields.length && dom.focus(),
         },
         busy ? texts.busy : go,
