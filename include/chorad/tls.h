@@ -171,6 +171,8 @@ struct tls_trust tls_trust_of(struct tls *tls, enum tls_file file);
 
 /* True if `byte` begins a TLS handshake record, rather than plain HTTP. */
 bool tls_is_first_byte(uint8_t byte);
+/* True if `byte` can begin the records of a client's first or second hello. */
+bool tls_may_begin_hello(uint8_t byte);
 
 /* Creates a server session. Never NULL. */
 struct tls_session *tls_accept(struct tls *tls, int64_t now_s);
@@ -201,6 +203,9 @@ size_t tls_whole_records(struct bytes in);
  * tls_reason; the output holds an alert that should still be sent. A client
  * starts with an empty `in`. */
 int tls_handshake(struct tls_session *session, struct bytes *in);
+/* True once a server has sent its whole response to the hello, which is the expensive step. A
+ * HelloRetryRequest (RFC 8446, 4.1.4) does not count. */
+bool tls_has_served_hello(const struct tls_session *session);
 
 /* Decrypts up to `room` bytes into `to`, and advances `in`. Repeat until *len
  * is 0: then all of `in` is consumed, or the remote side has closed

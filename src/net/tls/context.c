@@ -130,11 +130,12 @@ static int set_ciphers(SSL_CTX *ctx, const struct tls_settings *settings,
                    "none of the chosen TLS cipher suites is supported");
 }
 
-static SSL_CTX *ssl_ctx_new(const struct context *context, struct errmsg *msg)
+static SSL_CTX *ssl_ctx_new(const struct context *context,
+                            OSSL_LIB_CTX *library, struct errmsg *msg)
 {
     const struct tls_settings *settings = &context->settings;
     int min = settings_version(settings->min_version);
-    SSL_CTX *ctx = SSL_CTX_new(TLS_method());
+    SSL_CTX *ctx = SSL_CTX_new_ex(library, NULL, TLS_method());
 
     if (ctx == NULL) {
         (void)reason_set(
@@ -155,7 +156,7 @@ static SSL_CTX *ssl_ctx_new(const struct context *context, struct errmsg *msg)
     groups_set(ctx);
     SSL_CTX_set1_cert_store(ctx, context->store);
     SSL_CTX_set_cert_verify_callback(ctx, verify_peer, NULL);
-    SSL_CTX_set_msg_callback(ctx, session_count_message);
+    SSL_CTX_set_msg_callback(ctx, session_note_message);
     SSL_CTX_set_info_callback(ctx, session_note_alert);
     if (set_ciphers(ctx, settings, msg) == 0)
         return ctx;
@@ -242,7 +243,7 @@ bool context_keeps_tickets(const struct context *context, int64_t now_s)
 static int make_server_ctx(struct context *context, const struct pair *pair,
                            struct errmsg *msg)
 {
-    SSL_CTX *ctx = ssl_ctx_new(context, msg);
+    SSL_CTX *ctx = ssl_ctx_new(context, algorithms_for_server(), msg);
 
     if (ctx == NULL)
         return ERR_INVALID;
@@ -264,7 +265,7 @@ static int make_server_ctx(struct context *context, const struct pair *pair,
 static int make_client_ctx(struct context *context, const struct pair *pair,
                            struct errmsg *msg)
 {
-    SSL_CTX *ctx = ssl_ctx_new(context, msg);
+    SSL_CTX *ctx = ssl_ctx_new(context, NULL, msg);
 
     if (ctx == NULL)
         return ERR_INVALID;
@@ -342,6 +343,7 @@ int context_new(const struct tls_settings *settings, const struct files *files,
     settings_copy(&context->settings, settings, &context->arena);
     memcpy(context->trust_digest, files->trust_digest, DIGEST_BYTES);
     context->store = X509_STORE_new();
+    context->chains = chain_cache_new();
     context->authorities = sk_X509_new_null();
     context->crls = sk_X509_CRL_new_null();
     CHECK(context->store != NULL && context->authorities != NULL &&
@@ -370,6 +372,7 @@ void context_unref(struct context *context)
     SSL_CTX_free(context->server);
     SSL_CTX_free(context->client);
     X509_STORE_free(context->store);
+    chain_cache_free(context->chains);
     sk_X509_pop_free(context->authorities, X509_free);
     sk_X509_CRL_pop_free(context->crls, X509_CRL_free);
     if (context->system_cas != NULL)

@@ -49,6 +49,18 @@ static size_t offered_versions(SSL *ssl, unsigned out[VERSIONS_MAX])
     return n;
 }
 
+/* A client without this extension cannot use a TLS 1.3 ticket (RFC 8446, 4.2.9). Making one
+ * is expensive, because OpenSSL parses the client's certificate again. */
+static void omit_useless_ticket(SSL *ssl)
+{
+    const uint8_t *data;
+    size_t len;
+
+    if (SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_psk_kex_modes, &data,
+                                  &len) != 1)
+        (void)SSL_set_num_tickets(ssl, 0);
+}
+
 int hello_check(SSL *ssl, int *alert, void *arg)
 {
     struct tls_session *session = session_of(ssl);
@@ -57,6 +69,7 @@ int hello_check(SSL *ssl, int *alert, void *arg)
     struct buf text = {0};
 
     (void)arg;
+    omit_useless_ticket(ssl);
     /* One common version suffices: OpenSSL selects the newest. */
     for (size_t i = 0; i < n; i++)
         if (is_served(session->context, versions[i]))

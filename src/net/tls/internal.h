@@ -6,12 +6,14 @@
  * pem.c       parses certificates and revocation lists
  * key_pair.c  parses a certificate chain and its key
  * groups.c    chooses the key exchange groups
+ * algorithms.c shortens OpenSSL's lists of algorithms for the server
  * context.c   builds OpenSSL's contexts
  * tls.c       holds and replaces the current context
  * session.c   handshake, reading, writing
  * hello.c     versions and protocols that a client offers
  * verify.c    verifies certificates
  * chain.c     finds a path to a trusted CA
+ * chain_cache.c remembers the paths of client certificates
  * system_cas.c decides which files hold the system's CAs
  * ca_files.c  reads those files
  * ca_set.c    keeps their certificates
@@ -178,6 +180,7 @@ struct context {
     SSL_CTX *server; /* NULL: outgoing connections only */
     SSL_CTX *client;
     X509_STORE *store;
+    struct chain_cache *chains;
     /* NULL if there is a CA file. `store` receives those that verifications need. */
     struct system_cas *system_cas;
     STACK_OF(X509) * authorities;
@@ -226,15 +229,16 @@ struct tls_session {
     char *reason;
     unsigned non_advancing_n; /* handshake messages since the last data */
     bool begun;               /* the first byte has arrived */
+    bool served_hello;        /* see tls_has_served_hello */
     bool done;                /* the handshake is complete */
     bool ended;
 };
 
 /* Returns the session that owns `ssl`. */
 struct tls_session *session_of(const SSL *ssl);
-/* For SSL_CTX_set_msg_callback: counts handshake messages. */
-void session_count_message(int is_output, int version, int type,
-                           const void *data, size_t len, SSL *ssl, void *arg);
+/* For SSL_CTX_set_msg_callback: follows the handshake messages. */
+void session_note_message(int is_output, int version, int type,
+                          const void *data, size_t len, SSL *ssl, void *arg);
 /* For SSL_CTX_set_info_callback: ends a session that renegotiates. */
 void session_note_alert(const SSL *ssl, int where, int value);
 /* Sets the reason, unless there is one already. */
@@ -276,6 +280,15 @@ struct chain_result {
 };
 
 void chain_find(const struct chain_query *query, struct chain_result *result);
+
+/* ---- chain_cache.c ---- */
+
+struct chain_cache *chain_cache_new(void);
+void chain_cache_free(struct chain_cache *cache);
+/* As chain_find. All queries of one cache must have the same store. Any thread. */
+void chain_cache_find(struct chain_cache *cache,
+                      const struct chain_query *query,
+                      struct chain_result *result);
 
 /* ---- ca_ids.c ------------------------------------------------------------ */
 
@@ -338,5 +351,11 @@ int reason_set(struct errmsg *msg, const char *what);
 /* tls_issue with a key on that curve. */
 int issue_on_curve(const struct tls_request *request, const struct tls_pair *ca,
                    const char *curve, struct tls_pair *out, struct errmsg *msg);
+
+/* ---- algorithms.c ---- */
+
+/* Returns the library context for incoming sessions, which lasts as long as the process.
+ * NULL stands for OpenSSL's default context. Any thread. */
+OSSL_LIB_CTX *algorithms_for_server(void);
 
 #endif

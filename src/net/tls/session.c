@@ -14,6 +14,7 @@
 
 #define RECORD_HEAD_BYTES 5
 #define RECORD_DATA_BYTES ((size_t)1 << 14)
+#define RECORD_CHANGE_CIPHER_SPEC 20
 #define RECORD_ALERT 21
 #define RECORD_HANDSHAKE 22
 /* The limit on consecutive handshake messages without application data, once
@@ -91,6 +92,12 @@ void tls_output(struct tls_session *session,
 bool tls_is_first_byte(uint8_t byte)
 {
     return byte == RECORD_HANDSHAKE;
+}
+
+/* A ChangeCipherSpec may precede a second hello (RFC 8446, D.4). */
+bool tls_may_begin_hello(uint8_t byte)
+{
+    return byte == RECORD_HANDSHAKE || byte == RECORD_CHANGE_CIPHER_SPEC;
 }
 
 size_t tls_whole_records(struct bytes in)
@@ -174,16 +181,21 @@ struct tls_session *session_of(const SSL *ssl)
     return SSL_get_app_data(ssl);
 }
 
-void session_count_message(int is_output, int version, int type,
-                           const void *data, size_t len, SSL *ssl, void *arg)
+void session_note_message(int is_output, int version, int type,
+                          const void *data, size_t len, SSL *ssl, void *arg)
 {
     struct tls_session *session = session_of(ssl);
+    const uint8_t *message = data;
 
     (void)version;
-    (void)data;
-    (void)len;
     (void)arg;
-    if (!is_output && type == RECORD_HANDSHAKE && session->done &&
+    if (type != RECORD_HANDSHAKE || len == 0)
+        return;
+    /* Only a full handshake of TLS 1.2 ends the response with ServerHelloDone. */
+    if (is_output &&
+        (message[0] == SSL3_MT_FINISHED || message[0] == SSL3_MT_SERVER_DONE))
+        session->served_hello = true;
+    if (!is_output && session->done &&
         ++session->non_advancing_n > NON_ADVANCING_MAX)
         session_set_reason(session, "tls: too many non-advancing records");
 }
@@ -280,6 +292,11 @@ int tls_handshake(struct tls_session *session, struct bytes *in)
     }
     session->done = err == 0;
     return err;
+}
+
+bool tls_has_served_hello(const struct tls_session *session)
+{
+    return session->served_hello;
 }
 
 /* ---- data ---------------------------------------------------------------- */

@@ -79,7 +79,7 @@ static int check_chain(X509_STORE_CTX *ctx, const struct tls_session *session,
     };
     struct chain_result result;
 
-    chain_find(&query, &result);
+    chain_cache_find(context->chains, &query, &result);
     if (result.chain == NULL && context->system_cas != NULL &&
         system_cas_add_anchors(context->system_cas, &query))
         chain_find(&query, &result);

@@ -116,6 +116,75 @@ static void dates_count(void **state)
                    "remote error: tls: expired certificate");
 }
 
+static bool is_accepted_at(struct tls *listener, const char *name,
+                           int64_t now_s)
+{
+    struct tls_settings settings = tls_fixture_client(&tls_files, name);
+    struct tls *caller;
+    struct tls_wire wire;
+    bool is_accepted;
+
+    settings.skip_server_verify = true;
+    caller = tls_fixture_tls(&settings);
+    tls_wire_open_at(&wire, listener, caller, "localhost", now_s);
+    tls_wire_play(&wire);
+    is_accepted = wire.server.err == 0;
+    tls_wire_close(&wire);
+    tls_close(caller);
+    return is_accepted;
+}
+
+/* The certificate "long" outlasts its CA. */
+static void a_remembered_certificate_still_has_dates(void **state)
+{
+    struct tls_settings server = tls_fixture_server(&tls_files);
+    struct tls_request ca = tls_fixture_request("the CA", TLS_USE_CA);
+    struct tls_request request = tls_fixture_request("bob", TLS_USE_CLIENT);
+    struct tls_pair issuer = {0};
+    struct tls *listener;
+
+    (void)state;
+    assert_int_equal(tls_issue(&ca, NULL, &issuer, NULL), 0);
+    tls_fixture_write(&tls_files, "ca.pem", issuer.cert.data, issuer.cert.len);
+    request.from_s = FIXTURE_NOW - 10;
+    request.until_s = FIXTURE_NOW + 10;
+    tls_fixture_issue(&tls_files, "short", &request, &issuer);
+    request.until_s = ca.until_s + FIXTURE_DAY;
+    tls_fixture_issue(&tls_files, "long", &request, &issuer);
+    listener = tls_fixture_tls(&server);
+    assert_true(is_accepted_at(listener, "short", FIXTURE_NOW));
+    assert_true(is_accepted_at(listener, "short", FIXTURE_NOW + 9));
+    assert_false(is_accepted_at(listener, "short", FIXTURE_NOW + 11));
+    assert_false(is_accepted_at(listener, "short", FIXTURE_NOW - 11));
+    assert_true(is_accepted_at(listener, "long", FIXTURE_NOW));
+    assert_false(is_accepted_at(listener, "long", ca.until_s + 1));
+    tls_close(listener);
+    tls_pair_close(&issuer);
+}
+
+/* Both certificates have the same subject and the same issuer's name. */
+static void a_remembered_certificate_admits_no_other(void **state)
+{
+    struct tls_settings server = tls_fixture_server(&tls_files);
+    struct tls_request ca = tls_fixture_request("the CA", TLS_USE_CA);
+    struct tls_request request = tls_fixture_request("alice", TLS_USE_CLIENT);
+    struct tls *listener = tls_fixture_tls(&server);
+    struct tls_pair other = {0};
+    bool changed;
+
+    (void)state;
+    assert_int_equal(tls_issue(&ca, NULL, &other, NULL), 0);
+    tls_fixture_issue(&tls_files, "eve", &request, &other);
+    assert_true(is_accepted_at(listener, "client", FIXTURE_NOW));
+    assert_false(is_accepted_at(listener, "eve", FIXTURE_NOW));
+    tls_fixture_write(&tls_files, "ca.pem", other.cert.data, other.cert.len);
+    assert_int_equal(tls_reload(listener, FIXTURE_NOW, &changed, NULL), 0);
+    assert_false(is_accepted_at(listener, "client", FIXTURE_NOW));
+    assert_true(is_accepted_at(listener, "eve", FIXTURE_NOW));
+    tls_close(listener);
+    tls_pair_close(&other);
+}
+
 static void uses_count(void **state)
 {
     struct tls_settings server = tls_fixture_server(&tls_files);
@@ -330,6 +399,8 @@ int main(void)
         TLS_TEST(a_certificate_is_demanded),
         TLS_TEST(others_authorities_count_for_nothing),
         TLS_TEST(dates_count),
+        TLS_TEST(a_remembered_certificate_still_has_dates),
+        TLS_TEST(a_remembered_certificate_admits_no_other),
         TLS_TEST(uses_count),
         TLS_TEST(intermediates_have_to_be_shown),
         TLS_TEST(only_some_are_allowed),
