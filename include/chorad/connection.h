@@ -41,8 +41,8 @@ struct shard_timer {
 struct shards_config {
     unsigned n;       /* 0: the number of cores, at most 8 */
     const char *name; /* thread name prefix: "rpc" gives rpc-0, rpc-1 */
-    /* The limit on open connections over all shards; 0 for none. At the limit,
-     * a new connection evicts an idle one or is closed (descriptor_limit.c). */
+    /* The limit on open connections over all shards; 0 for none. Above the limit,
+     * idle connections are closed (descriptor_limit.c). */
     size_t max_connections;
     /* Bytes for requests and responses (base/budget.h). 0: the largest default. */
     size_t memory_budget;
@@ -135,23 +135,26 @@ struct connection_protocol {
     void (*closed)(void *state);
 };
 
-/* Returns true while the shards are at max_connections, and have yet to make room for the
- * sockets that they were given. Accept no further socket then. Any thread may call this. */
-bool shards_are_full(const struct shards *shards);
+/* Health checks have a few descriptors beyond max_connections, so that they reach a full
+ * member. */
+enum connection_kind {
+    CONNECTION_CLIENT,
+    CONNECTION_HEALTH_CHECK,
+    CONNECTION_KINDS
+};
+
+/* Returns true while the shards have no descriptor for another connection of this kind.
+ * Accept no further socket then. Any thread may call this. */
+bool shards_are_full(const struct shards *shards, enum connection_kind kind);
 
 /* Serves a connected, non-blocking socket on the next shard, round-robin. Takes
  * ownership of `fd`. Any thread may call this. `protocol` and `arg` must
  * outlive the connection. */
 void shards_take(struct shards *shards, int fd,
                  const struct connection_protocol *protocol, void *arg);
-
-/* A few connections do not count toward max_connections and are never evicted, so that health
- * checks reach a full member. Call shards_take_reserved like shards_take, but only while
- * shards_have_reserve returns true. */
-bool shards_have_reserve(const struct shards *shards);
-void shards_take_reserved(struct shards *shards, int fd,
-                          const struct connection_protocol *protocol,
-                          void *arg);
+/* The same for a kind other than CONNECTION_CLIENT. */
+void shards_take_as(struct shards *shards, enum connection_kind kind, int fd,
+                    const struct connection_protocol *protocol, void *arg);
 
 /* Switches the connection to `protocol`, whose input begins with `first`. Call
  * it from `input`, `output` or a task posted to the connection's shard. The
@@ -188,7 +191,7 @@ struct certificate_check {
  * selected HTTP/2, else `other`. */
 struct connection_tls {
     struct tls *tls;  /* must have a server certificate */
-    uint64_t wait_ms; /* handshake timeout */
+    uint64_t wait_ms; /* for the client's hello; twice that for the rest */
     const struct connection_protocol *http2;
     void *http2_arg;
     const struct connection_protocol *other;
@@ -202,6 +205,15 @@ struct connection_tls {
 /* For shards_take, with a struct connection_tls. The public-key work of
  * handshakes runs on a separate thread pool. Rejected clients are logged. */
 extern const struct connection_protocol connection_by_handshake;
+/* Returns true while so many handshakes of this port wait for a thread that it should accept
+ * no further socket. Any thread may call this function and the next. */
+bool shards_have_handshake_backlog(const struct shards *shards,
+                                   const struct connection_tls *port);
+/* Returns for how long the next handshake has waited for a thread; 0 if none waits. */
+uint64_t shards_handshake_wait_ns(const struct shards *shards);
+/* Returns the number of successful handshakes that took over a second, and resets it.
+ * Any thread may call it. */
+unsigned shards_take_slow_handshakes(struct shards *shards);
 
 /* Calls `drain` for every connection on the shard, and closes new connections
  * from now on. Call it on the shard's thread. */
@@ -235,6 +247,10 @@ struct bytes connection_common_name(const struct connection *connection);
 bool connection_is_read(const struct connection *connection);
 /* Returns the monotonic time at which bytes last arrived. */
 uint64_t connection_last_input_ns(const struct connection *connection);
+
+/* Call it at the end of each request. At the limit on connections, a client that
+ * has just made progress is not evicted as idle. */
+void connection_note_progress(struct connection *connection);
 
 /* Schedules `output` for this loop iteration, or for when a blocked socket
  * becomes writable. */

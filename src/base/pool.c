@@ -7,14 +7,13 @@
 #include "chorad/base/pool.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/clock.h"
 #include "chorad/base/err.h"
 #include "chorad/base/map.h"
 #include "chorad/base/queue.h"
 
 #include <pthread.h>
 #include <stdlib.h>
-
-#define CPU_THREADS_MAX 8
 
 struct pool {
     struct pool_config config;
@@ -97,13 +96,36 @@ static void choose_round(struct pool *pool, struct pool_job *job)
     pool->turns |= bit;
 }
 
+/* Returns the link of the first job that is not urgent, or else the list's head. */
+static struct list *end_of_urgent_jobs(const struct pool *pool)
+{
+    struct list *at = pool->waiting.next;
+
+    while (at != &pool->waiting && job_at(at)->is_urgent)
+        at = at->next;
+    return at;
+}
+
+static struct list *end_of_round(const struct pool *pool, uint64_t round)
+{
+    struct list *at = pool->waiting.prev;
+
+    while (at != &pool->waiting && job_at(at)->round > round)
+        at = at->prev;
+    return at->next;
+}
+
+/* Urgent jobs are in round 0, which keeps the list sorted. */
 static void add_waiting(struct pool *pool, struct pool_job *job)
 {
-    struct list *after = pool->waiting.prev;
-
-    while (after != &pool->waiting && job_at(after)->round > job->round)
-        after = after->prev;
-    list_add(after->next, &job->link);
+    if (job->is_urgent) {
+        job->round = 0;
+        job->backlog = false;
+        list_add(end_of_urgent_jobs(pool), &job->link);
+    } else {
+        choose_round(pool, job);
+        list_add(end_of_round(pool, job->round), &job->link);
+    }
     job->waiting = true;
     pool->waiting_n++;
 }
@@ -139,6 +161,7 @@ static struct pool_job *take_next_job(struct pool *pool)
         return NULL;
     remove_waiting(pool, job);
     list_add(&pool->running, &job->link);
+    job->waited_ns = clock_mono_ns() - job->submitted_ns;
     if (pool->round < job->round) {
         pool->round = job->round;
         pool->turns = 0;
@@ -220,13 +243,6 @@ static void try_add_thread(struct pool *pool)
 
 /* ---- the owner ---- */
 
-unsigned pool_cpu_threads(unsigned cores)
-{
-    if (cores <= 2)
-        return 1;
-    return cores > CPU_THREADS_MAX ? CPU_THREADS_MAX : cores - 1;
-}
-
 struct pool *pool_open(const struct pool_config *config)
 {
     struct pool *pool = mem_zalloc(sizeof(*pool));
@@ -252,7 +268,6 @@ struct pool *pool_open(const struct pool_config *config)
 static struct pool_job *add_within_bound(struct pool *pool,
                                          struct pool_job *job)
 {
-    choose_round(pool, job);
     add_waiting(pool, job);
     if (pool->waiting_n > pool->idle_n &&
         pool->threads_n < pool->config.threads_max)
@@ -277,6 +292,7 @@ int pool_submit(struct pool *pool, struct pool_job *job)
     atomic_store(&job->refs, 1);
     job->waiting = false;
     job->abandoned = false;
+    job->submitted_ns = clock_mono_ns();
     lock_pool(pool);
     if (pool->stopped) {
         unlock_pool(pool);
@@ -314,6 +330,19 @@ size_t pool_waiting(struct pool *pool, struct bytes caller)
         n += bytes_cmp(job_at(at)->caller, caller) == 0;
     unlock_pool(pool);
     return n;
+}
+
+uint64_t pool_wait_ns(struct pool *pool)
+{
+    uint64_t wait_ns = 0;
+    struct list *next;
+
+    lock_pool(pool);
+    next = end_of_urgent_jobs(pool);
+    if (next != &pool->waiting)
+        wait_ns = clock_mono_ns() - job_at(next)->submitted_ns;
+    unlock_pool(pool);
+    return wait_ns;
 }
 
 /* Moves the jobs that pool_stop does not wait for to `stopped`. The lock is held. */

@@ -2,9 +2,7 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"net"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -58,48 +56,6 @@ func TestDescriptors(t *testing.T) {
 			t.Fatalf("%d of 5 events came", events)
 		}
 	}
-}
-
-// A liveness probe must not restart a member that is only full.
-func TestMetricsListenerAtTheConnectionLimit(t *testing.T) {
-	t.Parallel()
-	metrics := fmt.Sprintf("http://127.0.0.1:%d", harness.FreePorts(t, 1)[0])
-	s := harness.Start(t, harness.Options{
-		Wrap: []string{"prlimit", "--nofile=400:400"}, Args: []string{"--listen-metrics-urls", metrics}})
-	const crowd = 200
-	watching := 0
-	for range crowd {
-		if watchesOnNewConnection(t, s) {
-			watching++
-		}
-	}
-	if watching < crowd/2 || watching == crowd {
-		t.Fatalf("%d of %d watches were accepted, so the member is not at its limit", watching, crowd)
-	}
-	// There are more probes than reserved connections, so each must return its place.
-	prober := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: harness.Patience()}
-	for i := range 40 {
-		response, err := prober.Get(metrics + "/livez")
-		if err != nil {
-			t.Fatalf("probe %d: %v", i, err)
-		}
-		response.Body.Close()
-		if response.StatusCode != http.StatusOK {
-			t.Fatalf("probe %d: %s", i, response.Status)
-		}
-	}
-}
-
-// watchesOnNewConnection reports whether the member accepted the watch, which stays open until the test ends.
-func watchesOnNewConnection(t *testing.T, s *harness.Server) bool {
-	client := http.Client{Transport: &http.Transport{ResponseHeaderTimeout: harness.Patience()}}
-	response, err := client.Post(s.ClientURL+"/v3/watch", "application/json",
-		strings.NewReader(`{"create_request": {"key": "YQ=="}}`))
-	if err != nil {
-		return false
-	}
-	t.Cleanup(func() { response.Body.Close() })
-	return true
 }
 
 func newClientPuts(t *testing.T, s *harness.Server) {

@@ -172,7 +172,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     CHECK(err == 0);
     open_once();
-    connection_open(&fake.shard, fds[0], &http2_protocol, &fake.server->http2);
+    connection_open(&fake.shard, fds[0], CONNECTION_CLIENT, &http2_protocol,
+                    &fake.server->http2);
     err = send(fds[1], preface, sizeof(preface) - 1, 0) > 0 &&
           send(fds[1], settings, sizeof(settings), 0) > 0;
     CHECK(err);

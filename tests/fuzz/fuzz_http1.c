@@ -213,7 +213,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         service = &fuzz_http;
     CHECK(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0,
                      fds) == 0);
-    connection_open(&fake.shard, fds[1], &http1_protocol, (void *)service);
+    connection_open(&fake.shard, fds[1], CONNECTION_CLIENT, &http1_protocol,
+                    (void *)service);
     send_pieces(fds[0], data + 1, size - 1);
     close(fds[0]);
     for (int i = 0; i < 4 && !list_is_empty(&fake.shard.all); i++)

@@ -7,7 +7,7 @@
  *
  * Order. Callers take turns, one job each, and the jobs of one caller start in the order
  * of submission. This is the rule of fair_queue.h with equal costs. A pool whose jobs
- * name no caller is a FIFO.
+ * name no caller is a FIFO. Urgent jobs go before all others, and take no turn.
  *
  * Bounds. At most `waiting_max` jobs wait for a busy thread. When the queue is full, the
  * last job that was queued behind another of the same caller is refused. If there is none,
@@ -35,7 +35,7 @@ struct pool_config {
     bool serial_callers;  /* a caller's jobs run one at a time */
 };
 
-/* Embedded in its owner, which sets the first four fields. Once submitted, the job and
+/* Embedded in its owner, which sets the first five fields. Once submitted, the job and
  * the bytes of `caller` must stay valid until `done` is called. */
 struct pool_job {
     void (*run)(struct pool_job *job); /* on a thread of the pool */
@@ -48,10 +48,13 @@ struct pool_job {
      * must use only memory that `discard` frees. */
     void (*discard)(struct pool_job *job);
     struct bytes caller;
+    bool is_urgent;
+    uint64_t waited_ns; /* for a thread; the pool sets it before `run` */
 
     /* Private to the pool. */
     struct list link;
     uint64_t round;
+    uint64_t submitted_ns;
     atomic_uint refs;
     bool waiting;
     bool backlog; /* queued behind another job of its caller */
@@ -59,11 +62,6 @@ struct pool_job {
 };
 
 struct pool;
-
-/* Returns `threads_max` for CPU-bound jobs: one less than `cores`, from 1 to 8. The
- * spare core keeps the rest of the process responsive. A lower priority would not do,
- * because clients wait for the jobs. */
-unsigned pool_cpu_threads(unsigned cores);
 
 /* Aborts if the first `threads_min` threads cannot be created. */
 struct pool *pool_open(const struct pool_config *config);
@@ -75,6 +73,8 @@ int pool_submit(struct pool *pool, struct pool_job *job);
 void pool_cancel(struct pool *pool, struct pool_job *job);
 /* Returns the number of the caller's waiting jobs. */
 size_t pool_waiting(struct pool *pool, struct bytes caller);
+/* Returns for how long the next job that is not urgent has waited; 0 if there is none. */
+uint64_t pool_wait_ns(struct pool *pool);
 /* Ends the owner's use of a job that has `discard`, after `done` or a refusal. */
 void pool_job_release(struct pool_job *job);
 

@@ -42,6 +42,11 @@ static uint64_t time_since_data_ns(int fd)
     return (info.tcpi_last_data_recv - JIFFY_MAX_MS) * NS_PER_MS;
 }
 
+bool backlog_has_unread_input(const struct connection *c)
+{
+    return unread_bytes(c->fd) > 0;
+}
+
 /* A shard that runs without a break reads its input at once. It skips the system call,
  * except for a connection that may have waited to be accepted. */
 static bool may_have_waited(const struct connection *c)

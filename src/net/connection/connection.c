@@ -59,15 +59,17 @@ static void set_events(struct connection *c)
 }
 
 /* Records that input has arrived, and moves the connection to the front of
- * shard.all. */
+ * shard.by_input. */
 static void heard_of(struct connection *c)
 {
+    struct list *connections = &c->shard->by_input[c->kind];
+
     c->input_ns = c->shard->now_ns;
     /* A busy connection among idle ones is usually at the front already. */
-    if (c->shard->all.next == &c->link)
+    if (connections->next == &c->by_input)
         return;
-    list_remove(&c->link);
-    list_add_first(&c->shard->all, &c->link);
+    list_remove(&c->by_input);
+    list_add_first(connections, &c->by_input);
 }
 
 static void linger_over(struct shard_timer *timer)
@@ -76,6 +78,7 @@ static void linger_over(struct shard_timer *timer)
 }
 
 struct connection *connection_open(struct shard *shard, int fd,
+                                   enum connection_kind kind,
                                    const struct connection_protocol *protocol,
                                    void *arg)
 {
@@ -83,8 +86,9 @@ struct connection *connection_open(struct shard *shard, int fd,
 
     c->shard = shard;
     c->fd = fd;
+    c->kind = kind;
     c->protocol = protocol;
-    c->input_ns = shard->now_ns;
+    c->input_ns = c->grace_from_ns = shard->now_ns;
     shard_timer_init(&c->linger, linger_over);
     backlog_open(c);
     if (uv_poll_init(&shard->loop, &c->poll, fd) != 0) {
@@ -94,6 +98,7 @@ struct connection *connection_open(struct shard *shard, int fd,
     c->poll.data = c;
     c->account = budget_account_new(shard->account->part);
     list_add_first(&shard->all, &c->link);
+    list_add_first(&shard->by_input[kind], &c->by_input);
     c->state = protocol->open(c, arg);
     if (c->state == NULL)
         connection_abort(c);
@@ -133,9 +138,10 @@ static void destroy_connection(struct connection *c)
     budget_charge(c->account, BUDGET_SENDING, &c->unsent_charged, 0);
     budget_account_unref(c->account);
     list_remove(&c->link);
+    list_remove(&c->by_input);
     /* Remove the descriptor from epoll before its number can be reused. */
     (void)uv_poll_stop(&c->poll);
-    shards_close_socket(c->shard->shards, c->fd, c->reserved);
+    shards_close_socket(c->shard->shards, c->fd, c->kind);
     uv_close((uv_handle_t *)&c->poll, on_poll_closed);
     mem_trim_soon();
 }
@@ -229,6 +235,7 @@ static void read_socket(struct connection *c)
     if (n > 0) {
         backlog_measure(c, (size_t)n);
         heard_of(c);
+        descriptor_limit_note_input(c, (size_t)n);
         if (c->secure != NULL)
             secure_input(c, bytes_of(c->shard->input, (size_t)n));
         else

@@ -280,6 +280,7 @@ void shard_loop_open(struct shard *shard)
     shard->account =
         budget_account_new(&shard->shards->budget.parts[shard->index]);
     list_init(&shard->all);
+    descriptor_limit_open_shard(shard);
     shard->dirty_tail = &shard->dirty;
     shard->input = mem_alloc(INPUT_BYTES);
     queue_init(&shard->posted);

@@ -6,15 +6,31 @@
  *       `--timeout--> closed
  *
  * The public-key work takes up to milliseconds, so it runs on a pool's thread.
- * While a job runs, that thread owns the TLS session. The socket is not read
- * meanwhile, which bounds the input that is buffered for a client. */
+ * While a job runs, that thread owns the TLS session. The socket is paused
+ * if another record's worth of input arrives meanwhile.
+ *
+ * No work is wasted in a storm of connections:
+ *
+ * - A handshake for which the server has signed goes before all hellos. A request for a second
+ *   hello has no signature, so that hello waits like a first one.
+ * - No job is refused. A port with a long queue stops accepting instead, and ports take turns.
+ * - The timeout does not run while the client waits for a job.
+ * - A hello whose client has left meanwhile is dropped. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/cpu.h"
 #include "chorad/base/units.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+/* A port stops accepting while this many of its jobs wait for a thread. */
+#define HANDSHAKE_BACKLOG 256
+/* After this many jobs, a client that sends its records one at a time loses its priority, and
+ * its timeout runs during jobs too. */
+#define FAVORED_JOBS_MAX 8
+#define SLOW_HANDSHAKE_NS NS_PER_S
 
 struct handshake {
     struct pool_job job;
@@ -24,16 +40,51 @@ struct handshake {
     const struct connection_tls *settings;
     struct tls_session *session; /* made by the first job */
     struct shard_timer late;
-    struct buf in;      /* input not yet given to a job */
-    struct buf reading; /* the job's input */
-    struct buf out;     /* the job's output */
-    size_t read_len;    /* bytes of `reading` that the job consumed */
+    uint64_t late_ns; /* the deadline of `late` */
+    uint64_t opened_ns;
+    uint64_t submitted_ns; /* of the latest job */
+    struct buf in;         /* input not yet given to a job */
+    struct buf reading;    /* the job's input */
+    struct buf out;        /* the job's output */
+    size_t read_len;       /* bytes of `reading` that the job consumed */
     int err;
-    bool begun;
+    unsigned jobs_n; /* submitted so far */
     bool busy;
+    bool is_hello; /* the latest job's input is a hello, or a part of one */
     bool refused;
-    bool dropped; /* the job did not run, because of shutdown */
+    bool dropped; /* the job did not run */
 };
+
+/* ---- the pool ---- */
+
+/* Each connection has at most one job, so the limit on connections bounds the queue. The
+ * threads keep the normal priority, or handshakes would starve on a busy machine. */
+struct pool *handshake_pool_open(void)
+{
+    return pool_open(&(struct pool_config){
+        .name = "handshake",
+        .threads_max = cpu_count(),
+        .waiting_max = POOL_UNLIMITED,
+        .keeps_threads = true,
+    });
+}
+
+bool shards_have_handshake_backlog(const struct shards *shards,
+                                   const struct connection_tls *port)
+{
+    return pool_waiting(shards->handshakes, bytes_of(&port, sizeof(port))) >=
+           HANDSHAKE_BACKLOG;
+}
+
+uint64_t shards_handshake_wait_ns(const struct shards *shards)
+{
+    return pool_wait_ns(shards->handshakes);
+}
+
+unsigned shards_take_slow_handshakes(struct shards *shards)
+{
+    return atomic_exchange(&shards->slow_handshakes, 0);
+}
 
 /* ---- on a pool thread ------------------------------------------------ */
 
@@ -146,6 +197,8 @@ static void complete_handshake(struct handshake *h)
                h->reading.len - h->read_len);
     buf_append(&rest, h->in.data, h->in.len);
     shard_timer_clear(c->shard, &h->late);
+    if (h->opened_ns + SLOW_HANDSHAKE_NS < c->shard->now_ns)
+        atomic_fetch_add(&c->shard->shards->slow_handshakes, 1);
     h->session = NULL;
     free_handshake(h);
     secure_open(c, settings, session);
@@ -158,18 +211,26 @@ static void complete_handshake(struct handshake *h)
 
 static void start_job(struct handshake *h, size_t len)
 {
+    bool is_signed = h->session != NULL && tls_has_served_hello(h->session);
+    bool is_favored = h->jobs_n < FAVORED_JOBS_MAX;
+
     h->reading.len = 0;
     buf_append(&h->reading, h->in.data, len);
     h->in.len -= len;
     if (h->in.len > 0)
         memmove(h->in.data, h->in.data + len, h->in.len);
-    h->begun = true;
+    if (is_favored)
+        shard_timer_clear(h->shard, &h->late);
+    h->is_hello = !is_signed && tls_may_begin_hello(h->reading.data[0]);
+    h->job.is_urgent = is_signed && is_favored;
+    h->submitted_ns = h->shard->now_ns;
+    h->jobs_n++;
     h->busy = true;
-    connection_pause(h->connection);
     if (pool_submit(h->shard->shards->handshakes, &h->job) == 0)
         return;
+    /* The member is stopping, or cannot start a thread. */
     h->busy = false;
-    refuse_client(h, "too many TLS handshakes are waiting; retry later");
+    refuse_client(h, "no thread is available for the TLS handshake");
 }
 
 /* Starts a job once a complete record has arrived. Input that is too long for a
@@ -183,8 +244,22 @@ static void go_on_with(struct handshake *h)
     if (whole > 0)
         start_job(h, whole);
     else if (in.len >= TLS_RECORD_MAX ||
-             (in.len > 0 && !h->begun && !tls_is_first_byte(in.data[0])))
+             (in.len > 0 && h->jobs_n == 0 && !tls_is_first_byte(in.data[0])))
         start_job(h, in.len);
+}
+
+/* Starts the timeout, or resumes it after a job. A client gets twice the time once the server
+ * has worked for it. With the usual timeout, that is as long as gRPC's clients keep trying. */
+static void run_timeout(struct handshake *h)
+{
+    uint64_t now_ns = h->shard->now_ns;
+
+    if (h->jobs_n <= 1)
+        h->late_ns =
+            now_ns + (h->jobs_n + 1) * h->settings->wait_ms * NS_PER_MS;
+    else if (h->jobs_n <= FAVORED_JOBS_MAX)
+        h->late_ns += now_ns - h->submitted_ns;
+    shard_timer_set(h->shard, &h->late, h->late_ns);
 }
 
 static void job_done(struct loop_task *task)
@@ -201,6 +276,10 @@ static void job_done(struct loop_task *task)
         connection_abort(c);
     if (c->aborted || c->finishing)
         return;
+    run_timeout(h);
+    /* The client gets a new grace period for each step that it has completed. */
+    if (h->out.len > 0 || h->err == 0)
+        c->grace_from_ns = h->shard->now_ns;
     connection_put(c, h->out.data, h->out.len);
     connection_want_output(c);
     h->out.len = 0;
@@ -237,11 +316,12 @@ static void *handshake_open(struct connection *c, void *arg)
     h->settings = arg;
     h->job.run = run_handshake;
     h->job.done = post_handshake;
+    h->job.caller = bytes_of(&h->settings, sizeof(h->settings));
     h->shard = c->shard;
+    h->opened_ns = c->shard->now_ns;
     h->back.run = job_done;
     shard_timer_init(&h->late, handshake_too_late);
-    shard_timer_set(c->shard, &h->late,
-                    c->shard->now_ns + h->settings->wait_ms * NS_PER_MS);
+    run_timeout(h);
     return h;
 }
 
@@ -252,24 +332,27 @@ static void handshake_input(void *state, const uint8_t *data, size_t len)
     buf_append(&h->in, data, len);
     if (!h->busy && !h->refused)
         go_on_with(h);
+    else if (h->in.len >= TLS_RECORD_MAX)
+        connection_pause(h->connection);
 }
 
 static void handshake_end(void *state)
 {
     struct handshake *h = state;
 
-    /* Wait for the running job: its input may explain why the client
+    /* Wait for any job but that of a hello: its input may explain why the client
      * disconnected. */
-    if (h->busy)
+    if (h->busy && !h->is_hello)
         return;
-    refusal_log(h->connection, h->session, "EOF");
+    refusal_log(h->connection, h->busy ? NULL : h->session, "EOF");
     connection_abort(h->connection);
 }
 
 static bool handshake_is_idle(const void *state)
 {
-    (void)state;
-    return true;
+    const struct handshake *h = state;
+
+    return !h->busy;
 }
 
 static void handshake_closed(void *state)
@@ -278,7 +361,9 @@ static void handshake_closed(void *state)
 
     shard_timer_clear(h->connection->shard, &h->late);
     h->connection = NULL;
-    if (!h->busy)
+    if (h->busy)
+        pool_cancel(h->shard->shards->handshakes, &h->job);
+    else
         free_handshake(h);
 }
 

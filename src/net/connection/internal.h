@@ -103,17 +103,19 @@ struct connection {
     struct output out;
     struct secure *secure; /* NULL: no TLS */
     struct list link;      /* in shard.all */
+    struct list by_input;  /* in shard.by_input */
     struct connection *next_dirty;
     struct connection *next_dying;
     struct shard_timer linger;
     uint64_t input_ns;
+    uint64_t grace_from_ns; /* see descriptor_limit.c */
     struct budget_account *account;
     size_t unsent_charged;
     uint64_t read_bytes; /* read and passed to the protocol */
     struct input_backlog backlog;
     uint64_t checked_bytes; /* read and written, at the last stall check */
     char *peer;
-    bool reserved;     /* counted in shards.reserved_n */
+    enum connection_kind kind;
     bool dirty;        /* in shard.dirty: it wants output */
     bool paused;       /* by the protocol */
     bool blocked;      /* the socket's send buffer is full */
@@ -147,7 +149,10 @@ struct shard {
     atomic_bool pending; /* `posted` isn't empty */
     atomic_bool asleep;  /* the thread may be waiting for an event */
     struct heap timers;
-    struct list all; /* connections, most recent input first */
+    struct list all; /* connections */
+    /* The same by kind. Input moves a connection to the front. */
+    struct list by_input[CONNECTION_KINDS];
+    struct shard_timer evict_timer;
     struct connection *dirty;
     struct connection **dirty_tail;
     struct connection *dying;
@@ -174,6 +179,14 @@ struct budget_gauge {
     enum budget_kind kind;
 };
 
+/* The limit on one kind of connection; see descriptor_limit.c. */
+struct connection_limit {
+    atomic_size_t n; /* accepted and not yet destroyed */
+    size_t soft;
+    size_t hard;
+    uint64_t grace_ns;
+};
+
 struct shards {
     struct shards_config config;
     struct shards_user users[USERS_MAX];
@@ -181,9 +194,10 @@ struct shards {
     struct shard *list;
     unsigned n;
     atomic_uint next;
-    atomic_size_t connections_n; /* accepted and not yet destroyed */
-    atomic_size_t reserved_n;    /* likewise, from shards_take_reserved */
+    struct connection_limit limits[CONNECTION_KINDS];
+    _Atomic uint64_t limit_warning_due_ns;
     struct pool *handshakes;
+    atomic_uint slow_handshakes; /* since shards_take_slow_handshakes */
     struct budget budget;
     struct budget_gauge gauges[BUDGET_KINDS];
     struct metric *refused;
@@ -192,8 +206,18 @@ struct shards {
 
 /* ---- descriptor_limit.c ---- */
 
+void descriptor_limit_open(struct shards *shards);
+void descriptor_limit_open_shard(struct shard *shard);
+/* Call it before `len` is added to read_bytes. */
+void descriptor_limit_note_input(struct connection *c, size_t len);
+size_t shards_connections(const struct shards *shards);
 /* Closes a socket that the shards have taken, and frees its place. */
-void shards_close_socket(struct shards *shards, int fd, bool reserved);
+void shards_close_socket(struct shards *shards, int fd,
+                         enum connection_kind kind);
+
+/* ---- handshake.c ---- */
+
+struct pool *handshake_pool_open(void);
 
 /* ---- certificate_check.c ---- */
 
@@ -215,6 +239,7 @@ void shard_loop_close(struct shard *shard);
 /* Creates a connection for the socket and starts reading. Returns NULL if it cannot poll the
  * socket, which the caller must then close. */
 struct connection *connection_open(struct shard *shard, int fd,
+                                   enum connection_kind kind,
                                    const struct connection_protocol *protocol,
                                    void *arg);
 /* Calls the protocol's `output` and writes to the socket. Returns true if more
@@ -235,6 +260,7 @@ void backlog_open(struct connection *connection);
 void backlog_close(struct connection *connection);
 /* Call it after a read of `len` bytes, before the connection records that read. */
 void backlog_measure(struct connection *connection, size_t len);
+bool backlog_has_unread_input(const struct connection *connection);
 /* End the waits that are over: now, or from the event loop. */
 void backlog_check(struct connection *connection);
 void backlog_check_soon(struct connection *connection);

@@ -10,9 +10,6 @@
 #include <stdlib.h>
 
 #define SHARDS_MAX 8
-/* The most handshake jobs that may wait for a thread. With 2,048-bit RSA keys,
- * one core completes this many within the handshake timeout. */
-#define HANDSHAKES_WAITING_MAX 4096
 
 /* Returns the number of CPUs, at most SHARDS_MAX. */
 static unsigned default_shards(void)
@@ -61,12 +58,7 @@ static void start_shard_thread(struct shard *shard)
 
 static double read_connections(void *arg)
 {
-    struct shards *shards = arg;
-
-    return (double)(atomic_load_explicit(&shards->connections_n,
-                                         memory_order_relaxed) +
-                    atomic_load_explicit(&shards->reserved_n,
-                                         memory_order_relaxed));
+    return (double)shards_connections(arg);
 }
 
 struct shards *shards_open(const struct shards_config *config)
@@ -76,12 +68,8 @@ struct shards *shards_open(const struct shards_config *config)
     shards->config = *config;
     shards->n = config->n > 0 ? config->n : default_shards();
     shards->list = mem_zalloc(shards->n * sizeof(shards->list[0]));
-    shards->handshakes = pool_open(&(struct pool_config){
-        .name = "handshake",
-        .threads_max = pool_cpu_threads(cpu_count()),
-        .waiting_max = HANDSHAKES_WAITING_MAX,
-        .keeps_threads = true,
-    });
+    shards->handshakes = handshake_pool_open();
+    descriptor_limit_open(shards);
     overload_open(shards);
     for (unsigned i = 0; i < shards->n; i++) {
         struct shard *shard = &shards->list[i];

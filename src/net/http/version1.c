@@ -68,6 +68,7 @@ static bool end_exchange(struct talk *t)
         return false;
     exchange_close(&t->x);
     talk_release_body(t);
+    connection_note_progress(t->connection);
     if (t->closes || t->draining || t->broken) {
         talk_finish(t);
         return false;

@@ -141,6 +141,7 @@ void stream_close(struct http2_stream *s, bool clean)
     body_close(s);
     list_remove(&s->in_all);
     s->session->streams_n--;
+    connection_note_progress(s->session->connection);
     if (s->session->last == s)
         s->session->last = NULL;
     release_fields(s);

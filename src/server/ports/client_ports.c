@@ -180,10 +180,11 @@ int client_ports_check(const struct config *config, struct errmsg *msg)
 }
 
 /* Health checks and scrapes must succeed while clients hold all other connections. */
-static bool uses_reserve(const struct port *port)
+static enum connection_kind kind_of_port(const struct port *port)
 {
-    return port->speech == &port->ports->speeches[TRAFFIC_METRICS] &&
-           shards_have_reserve(port->ports->config.shards);
+    return port->speech == &port->ports->speeches[TRAFFIC_METRICS]
+               ? CONNECTION_HEALTH_CHECK
+               : CONNECTION_CLIENT;
 }
 
 static void take_client(void *arg, int fd)
@@ -201,17 +202,17 @@ static void take_client(void *arg, int fd)
         protocol = &connection_by_handshake;
         protocol_arg = &speech->tls;
     }
-    if (uses_reserve(port))
-        shards_take_reserved(shards, fd, protocol, protocol_arg);
-    else
-        shards_take(shards, fd, protocol, protocol_arg);
+    shards_take_as(shards, kind_of_port(port), fd, protocol, protocol_arg);
 }
 
 static bool has_full_shards(void *arg)
 {
     const struct port *port = arg;
+    const struct shards *shards = port->ports->config.shards;
 
-    return !uses_reserve(port) && shards_are_full(port->ports->config.shards);
+    return shards_are_full(shards, kind_of_port(port)) ||
+           (port->secure &&
+            shards_have_handshake_backlog(shards, &port->speech->tls));
 }
 
 static struct port *find_port(struct client_ports *ports, const struct url *url,

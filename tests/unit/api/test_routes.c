@@ -217,7 +217,7 @@ static void connect_to(enum routes_surface surface)
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds),
         0);
     fixture.fd = fds[0];
-    connection_open(&fixture.shard, fds[1], &http1_protocol,
+    connection_open(&fixture.shard, fds[1], CONNECTION_CLIENT, &http1_protocol,
                     routes_service(fixture.routes, surface));
 }
 

@@ -3,6 +3,7 @@
 
 #include "chorad/base/err.h"
 #include "chorad/base/queue.h"
+#include "chorad/base/units.h"
 #include "testing.h"
 
 #include <pthread.h>
@@ -137,14 +138,37 @@ static int close_pool(void **state)
     return 0;
 }
 
-static void test_cpu_threads_leave_a_core(void **state)
+static void test_urgent_jobs_go_first(void **state)
 {
-    static const unsigned cases[][2] = {
-        {1, 1}, {2, 1}, {3, 2}, {8, 7}, {64, 8}};
+    static const unsigned positions[] = {4, 2, 5, 3};
 
     (void)state;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
-        assert_int_equal(pool_cpu_threads(cases[i][0]), cases[i][1]);
+    open_pool(1, POOL_UNLIMITED);
+    submit_and_await_start("a");
+    for (size_t i = 0; i < 4; i++) {
+        struct job *job = new_job("a");
+
+        job->pooled.is_urgent = i % 2 == 1;
+        assert_int_equal(pool_submit(pool, &job->pooled), 0);
+    }
+    finish_all();
+    for (size_t i = 0; i < 4; i++)
+        assert_int_equal(jobs[1 + i].position, positions[i]);
+}
+
+static void test_wait_is_that_of_the_next_job(void **state)
+{
+    (void)state;
+    open_pool(1, POOL_UNLIMITED);
+    submit_and_await_start("a");
+    assert_int_equal(pool_wait_ns(pool), 0);
+    submit("a");
+    for (int ms = 0; ms < 20; ms++)
+        sleep_ms();
+    submit("a");
+    assert_true(pool_wait_ns(pool) >= 20 * NS_PER_MS);
+    finish_all();
+    assert_int_equal(pool_wait_ns(pool), 0);
 }
 
 static void test_callers_take_turns(void **state)
@@ -370,7 +394,8 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_teardown(name, close_pool)
     const struct CMUnitTest tests[] = {
-        TEST(test_cpu_threads_leave_a_core),
+        TEST(test_urgent_jobs_go_first),
+        TEST(test_wait_is_that_of_the_next_job),
         TEST(test_callers_take_turns),
         TEST(test_a_backlog_is_not_starved),
         TEST(test_full_queue_refuses_the_longest_backlog),

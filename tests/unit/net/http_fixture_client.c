@@ -96,7 +96,8 @@ static void dial1(struct http_fixture *f)
         0);
     f->fd = fds[0];
     http1_reader_init(&f->reader, HTTP1_RESPONSE, &events, f);
-    connection_open(&f->shard, fds[1], &http1_protocol, f->config.arg);
+    connection_open(&f->shard, fds[1], CONNECTION_CLIENT, &http1_protocol,
+                    f->config.arg);
 }
 
 static void dial2(struct http_fixture *f)
@@ -105,7 +106,8 @@ static void dial2(struct http_fixture *f)
 
     assert_int_equal(fcntl(fd, F_SETFL, O_NONBLOCK), 0);
     f->fd = f->client.fd;
-    connection_open(&f->shard, fd, &http2_protocol, &f->config);
+    connection_open(&f->shard, fd, CONNECTION_CLIENT, &http2_protocol,
+                    &f->config);
     http2_client_send(&f->client);
 }
 

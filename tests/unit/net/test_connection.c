@@ -88,6 +88,7 @@ static void input(void *state, const uint8_t *data, size_t len)
     switch (data[0]) {
     case 'e':
         connection_put(c, data + 1, len - 1);
+        connection_note_progress(c);
         break;
     case 'l':
         for (size_t at = 0; at < LARGE; at += LARGE / 4)
@@ -613,43 +614,62 @@ static const struct connection_protocol idle = {.open = opened,
                                                 .is_idle = yes,
                                                 .closed = closed};
 
-/* The idle one that was heard of before all others goes, never a busy one. */
+static void limit_connections(struct fixture *f, size_t max)
+{
+    shards_close(f->shards);
+    f->shards = shards_open(&(struct shards_config){
+        .n = 1, .name = "test", .max_connections = max});
+    shards_start(f->shards);
+}
+
+static void expect_echo(int fd)
+{
+    say(fd, "eecho");
+    expect(fd, "echo");
+}
+
+/* The connection that has been idle longest is closed, and never a busy or a new one. */
 static void test_no_room(void **state)
 {
     struct fixture *f = *state;
-    struct shards_config config = {
-        .n = 1, .name = "test", .max_connections = 3};
     int fds[6];
 
-    shards_close(f->shards);
-    f->shards = shards_open(&config);
-    shards_start(f->shards);
+    limit_connections(f, 3);
     fds[0] = dial(f, &plain);
     fds[1] = dial(f, &idle);
+    wait_for(&seen.opened, 2);
+    /* Without its request below, the older connection would be closed first. */
+    usleep(100000);
     fds[2] = dial(f, &idle);
     wait_for(&seen.opened, 3);
-    say(fds[1], "eone");
-    expect(fds[1], "one");
+    expect_echo(fds[1]);
     fds[3] = dial(f, &plain);
+    expect_echo(fds[3]);
     expect_end(fds[2]);
-    say(fds[3], "ethree");
-    expect(fds[3], "three");
     fds[4] = dial(f, &plain);
+    expect_echo(fds[4]);
     expect_end(fds[1]);
-    say(fds[4], "efour");
-    expect(fds[4], "four");
-    fds[5] = dial(f, &idle);
-    expect_end(fds[5]);
-    say(fds[0], "ezero");
-    expect(fds[0], "zero");
-    wait_for(&seen.closed, 2);
-    close(fds[0]);
-    wait_for(&seen.closed, 3);
-    close(fds[5]);
-    fds[5] = dial(f, &idle);
-    say(fds[5], "efive");
-    expect(fds[5], "five");
-    for (int i = 1; i < 6; i++)
+    fds[5] = dial(f, &plain);
+    expect_echo(fds[5]);
+    expect_echo(fds[0]);
+    for (int i = 0; i < 6; i++)
+        close(fds[i]);
+}
+
+/* There are more busy connections than one search examines, and all are older. */
+static void test_idle_connection_behind_busy_ones(void **state)
+{
+    enum { BUSY = 300 };
+    struct fixture *f = *state;
+    int fds[BUSY + 1];
+
+    limit_connections(f, BUSY + 1);
+    for (int i = 0; i < BUSY; i++)
+        fds[i] = dial(f, &plain);
+    f->fd = dial(f, &idle);
+    fds[BUSY] = dial(f, &plain);
+    expect_end(f->fd);
+    for (int i = 0; i <= BUSY; i++)
         close(fds[i]);
 }
 
@@ -666,22 +686,19 @@ static void hold_shard(struct loop_task *task)
 static void test_arrivals_are_bounded(void **state)
 {
     struct fixture *f = *state;
-    struct shards_config config = {
-        .n = 1, .name = "test", .max_connections = 3};
     struct loop_task hold = {.run = hold_shard};
     int fds[100];
     unsigned waiting = 0;
 
-    shards_close(f->shards);
-    f->shards = shards_open(&config);
-    shards_start(f->shards);
+    limit_connections(f, 3);
     shard_post(shards_at(f->shards, 0), &hold);
     wait_for(&seen.ran, 1);
-    while (waiting < 100 && !shards_are_full(f->shards))
+    while (waiting < 100 && !shards_are_full(f->shards, CONNECTION_CLIENT))
         fds[waiting++] = dial(f, &idle);
+    assert_false(shards_are_full(f->shards, CONNECTION_HEALTH_CHECK));
     note(&shard_released);
-    wait_for(&seen.opened, 1);
-    assert_false(shards_are_full(f->shards));
+    wait_for(&seen.closed, waiting - 3);
+    assert_int_equal(seen.opened, waiting);
     for (size_t i = 0; i < waiting; i++)
         close(fds[i]);
     assert_in_range(waiting, 4, 50);
@@ -779,6 +796,7 @@ int main(void)
         TEST(test_echo),
         TEST(test_choice),
         TEST(test_no_room),
+        TEST(test_idle_connection_behind_busy_ones),
         TEST(test_arrivals_are_bounded),
         TEST(test_choice_too_late),
         TEST(test_large),

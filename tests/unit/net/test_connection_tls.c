@@ -1,7 +1,9 @@
 /* Connections with TLS: OpenSSL's own client over socketpairs, a shard behind. */
 #include "chorad/connection.h"
 
+#include "chorad/base/cpu.h"
 #include "chorad/base/log.h"
+#include "net/connection/internal.h"
 #include "testing.h"
 #include "tls_fixture.h"
 
@@ -10,6 +12,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <poll.h>
+#include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -567,6 +570,203 @@ static void test_silent(void **state)
     assert_false(client_receive(&f->client));
 }
 
+/* ---- a busy pool ---- */
+
+/* Each of these jobs occupies a thread until it gets a permit. */
+static struct pool_job *blockers;
+static atomic_uint blocked_n;
+static sem_t permits;
+
+static void block_thread(struct pool_job *job)
+{
+    (void)job;
+    atomic_fetch_add(&blocked_n, 1);
+    (void)sem_wait(&permits);
+}
+
+static void ignore_result(struct pool_job *job, int err)
+{
+    (void)job;
+    (void)err;
+}
+
+/* Occupies all threads, and queues one more job that would do the same. */
+static void block_pool(struct fixture *f)
+{
+    blockers = mem_zalloc((cpu_count() + 1) * sizeof(*blockers));
+    atomic_store(&blocked_n, 0);
+    assert_int_equal(sem_init(&permits, 0, 0), 0);
+    for (unsigned i = 0; i <= cpu_count(); i++) {
+        blockers[i].run = block_thread;
+        blockers[i].done = ignore_result;
+        assert_int_equal(pool_submit(f->shards->handshakes, &blockers[i]), 0);
+    }
+    wait_for(&blocked_n, cpu_count());
+}
+
+static void release_pool(void)
+{
+    for (unsigned i = 0; i <= cpu_count(); i++)
+        (void)sem_post(&permits);
+}
+
+static int teardown_busy(void **state)
+{
+    release_pool();
+    teardown(state);
+    free(blockers);
+    return 0;
+}
+
+#define TEST_BUSY(name)                                                        \
+    cmocka_unit_test_setup_teardown(name, setup, teardown_busy)
+
+static void await_queued_jobs(struct fixture *f, size_t n)
+{
+    const struct connection_tls *port = &f->port;
+    struct bytes caller = bytes_of(&port, sizeof(const void *));
+
+    for (int ms = 0; pool_waiting(f->shards->handshakes, caller) != n; ms++) {
+        assert_true(ms < WAIT_MS);
+        usleep(1000);
+    }
+}
+
+static void send_hello(struct fixture *f)
+{
+    client_open(f, false);
+    assert_int_equal(SSL_do_handshake(f->client.ssl), -1);
+    client_send(&f->client);
+}
+
+static void test_begun_handshake_goes_first(void **state)
+{
+    struct fixture *f = *state;
+
+    connect_client(f, false);
+    block_pool(f);
+    say(&f->client, "e1");
+    await_queued_jobs(f, 1);
+    (void)sem_post(&permits);
+    expect(&f->client, "h1:1");
+}
+
+static void test_queued_hello_has_no_timeout(void **state)
+{
+    struct fixture *f = *state;
+    struct pollfd client = {.events = POLLIN};
+
+    f->port.wait_ms = 1000;
+    block_pool(f);
+    send_hello(f);
+    await_queued_jobs(f, 1);
+    client.fd = f->client.fd;
+    assert_int_equal(poll(&client, 1, 1200), 0);
+    assert_true(shards_handshake_wait_ns(f->shards) > 0);
+    release_pool();
+    assert_true(client_receive(&f->client));
+    /* The timeout applies again after the reply. */
+    assert_false(client_receive(&f->client));
+}
+
+/* A TCP server sees only the end of the input. Closing a socketpair would report a hang-up. */
+static void leave_as_with_tcp(const struct client *client)
+{
+    assert_int_equal(shutdown(client->fd, SHUT_WR), 0);
+}
+
+static void test_hello_of_a_closed_connection_is_dropped(void **state)
+{
+    struct fixture *f = *state;
+
+    block_pool(f);
+    send_hello(f);
+    await_queued_jobs(f, 1);
+    leave_as_with_tcp(&f->client);
+    await_queued_jobs(f, 0);
+}
+
+/* The server lacks the group of the client's key share, so it asks for a second hello. That
+ * one is left unsent. */
+static void prepare_second_hello(struct fixture *f)
+{
+    assert_int_equal(SSL_CTX_set1_groups_list(f->ctx, "X448:P-256"), 1);
+    send_hello(f);
+    assert_true(client_receive(&f->client));
+    assert_int_equal(SSL_do_handshake(f->client.ssl), -1);
+    assert_true(BIO_pending(SSL_get_wbio(f->client.ssl)) > 0);
+}
+
+/* The pool reports the wait of the first job that is not urgent, and the hello is its only job. */
+static void test_second_hello_waits_its_turn(void **state)
+{
+    struct fixture *f = *state;
+
+    prepare_second_hello(f);
+    block_pool(f);
+    (void)sem_post(&permits);
+    wait_for(&blocked_n, cpu_count() + 1);
+    client_send(&f->client);
+    await_queued_jobs(f, 1);
+    assert_true(shards_handshake_wait_ns(f->shards) > 0);
+    release_pool();
+    client_shake_hands(&f->client);
+}
+
+static void test_queued_second_hello_has_no_timeout(void **state)
+{
+    struct fixture *f = *state;
+    struct pollfd client = {.events = POLLIN};
+
+    f->port.wait_ms = 1000;
+    prepare_second_hello(f);
+    block_pool(f);
+    client_send(&f->client);
+    await_queued_jobs(f, 1);
+    client.fd = f->client.fd;
+    assert_int_equal(poll(&client, 1, 2200), 0);
+    release_pool();
+    client_shake_hands(&f->client);
+    /* The timeout applies again after the reply. */
+    assert_false(client_receive(&f->client));
+}
+
+static void test_second_hello_of_a_closed_connection_is_dropped(void **state)
+{
+    struct fixture *f = *state;
+
+    prepare_second_hello(f);
+    block_pool(f);
+    client_send(&f->client);
+    await_queued_jobs(f, 1);
+    leave_as_with_tcp(&f->client);
+    await_queued_jobs(f, 0);
+}
+
+static void test_long_queue_stops_only_its_port(void **state)
+{
+    enum { CLIENTS = 300 };
+    struct fixture *f = *state;
+    struct connection_tls other_port = f->port;
+    struct client clients[CLIENTS];
+
+    block_pool(f);
+    assert_false(shards_have_handshake_backlog(f->shards, &f->port));
+    for (int i = 0; i < CLIENTS; i++) {
+        send_hello(f);
+        clients[i] = f->client;
+    }
+    f->client.ssl = NULL;
+    await_queued_jobs(f, CLIENTS);
+    assert_true(shards_have_handshake_backlog(f->shards, &f->port));
+    assert_false(shards_have_handshake_backlog(f->shards, &other_port));
+    release_pool();
+    for (int i = 0; i < CLIENTS; i++) {
+        assert_true(client_receive(&clients[i]));
+        client_close(&clients[i]);
+    }
+}
+
 #define MANY 200
 
 /* Some have gone before a thread is done with them, all others are there when
@@ -609,6 +809,13 @@ int main(void)
         TEST(test_refused),
         TEST(test_plain),
         TEST(test_silent),
+        TEST_BUSY(test_begun_handshake_goes_first),
+        TEST_BUSY(test_queued_hello_has_no_timeout),
+        TEST_BUSY(test_hello_of_a_closed_connection_is_dropped),
+        TEST_BUSY(test_second_hello_waits_its_turn),
+        TEST_BUSY(test_queued_second_hello_has_no_timeout),
+        TEST_BUSY(test_second_hello_of_a_closed_connection_is_dropped),
+        TEST_BUSY(test_long_queue_stops_only_its_port),
         TEST(test_close_meanwhile),
     };
 

@@ -14,7 +14,7 @@
 struct pool *password_pool_open(void)
 {
     return pool_open(&(struct pool_config){
-        .threads_max = pool_cpu_threads(cpu_count()),
+        .threads_max = cpu_count(),
         .waiting_max = WAITING_MAX,
     });
 }
