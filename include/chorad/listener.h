@@ -45,6 +45,10 @@ uint16_t listeners_port(const struct listeners *listeners, size_t n);
 /* The same for the listener that was added last. */
 uint16_t listeners_last_port(const struct listeners *listeners);
 
+/* Returns the longest time for which a listener has had connections in its backlog without
+ * a break; 0 if all backlogs are empty. */
+uint64_t listeners_wait_ns(struct listeners *listeners);
+
 /* Stops listening; accepted connections are not affected. The loop calls
  * `closed` once all handles are closed, and frees `listeners`. */
 void listeners_close(struct listeners *listeners, void (*closed)(void *arg),

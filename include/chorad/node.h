@@ -180,6 +180,10 @@ void node_renew(struct node *node, struct node_renewal *renewal);
  * false, `done` is called later with ERR_CANCELED. */
 bool node_renew_cancel(struct node *node, struct node_renewal *renewal);
 
+/* Records whether new clients of this member wait to connect. The leader then delays the
+ * expiry of leases, which those clients may be about to renew. */
+void node_set_clients_waiting(struct node *node, bool are_waiting);
+
 /* Queries the leader for a lease's TTL and, optionally, its keys. */
 void node_lease_info(struct node *node, struct node_lease_query *query);
 

@@ -54,6 +54,10 @@ void services_on_status(struct rpc_call *call, enum grpc_code code,
 void services_check_availability(struct services *services,
                                  struct rpc_server *server);
 
+/* Returns for how long the latest login with a correct password has waited for a thread, or 0
+ * if there was none since the previous call. */
+uint64_t services_take_login_wait_ns(struct services *services);
+
 /* Sends the watch progress notifications that are due. Call it on the main loop
  * about ten times per progress interval, and not after rpc_stop has begun. */
 void services_tick(struct services *services);

@@ -142,6 +142,11 @@ void node_renew(struct node *node, struct node_renewal *renewal)
     leases_renew(&node->leases, renewal);
 }
 
+void node_set_clients_waiting(struct node *node, bool are_waiting)
+{
+    engine_set_clients_waiting(node->engine, are_waiting);
+}
+
 bool node_renew_cancel(struct node *node, struct node_renewal *renewal)
 {
     return leases_renew_cancel(&node->leases, renewal);

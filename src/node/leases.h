@@ -25,6 +25,7 @@ struct leases {
     struct list confirming;
     struct list clearings;
     struct horizon horizon;
+    bool was_held; /* the horizon was held at the last tick */
     /* The entry that was half applied at the latest tick, or 0, and since when. */
     uint64_t applying_index;
     uint64_t applying_ns;

@@ -21,6 +21,7 @@ static void fuzz_report(const struct raft_message *message)
     CHECK(second.delay_ms == first.delay_ms);
     CHECK(second.priority == first.priority);
     CHECK(second.dialed_by == first.dialed_by);
+    CHECK(second.clients_are_waiting == first.clients_are_waiting);
     CHECK(second.is_manual == first.is_manual);
     CHECK(second.image_bytes == first.image_bytes);
 
@@ -28,6 +29,7 @@ static void fuzz_report(const struct raft_message *message)
     health_report_encode(&(struct health_report){0}, &again);
     if (message->type != RAFT_MSG_HEARTBEAT_RESP) {
         CHECK(again.commit == message->commit);
+        CHECK(again.reject == message->reject);
         CHECK(again.log_term == message->log_term);
     }
     if (message->type == RAFT_MSG_APP_RESP) {

@@ -84,8 +84,9 @@ struct services {
     /* Each of these belongs to the service that uses it. */
     struct admin_service *admin;
     struct pool *passwords;
-    struct job_slot listings; /* of a lease's many keys */
-    struct job_slot sorts;    /* of large ranges */
+    _Atomic uint64_t login_wait_ns; /* see services_take_login_wait_ns */
+    struct job_slot listings;       /* of a lease's many keys */
+    struct job_slot sorts;          /* of large ranges */
     /* Lists that only grow until services_close. */
     _Atomic(struct changes *) changes;
     _Atomic(struct watch_shard *) watch_shards;

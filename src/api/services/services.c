@@ -157,6 +157,11 @@ void services_check_availability(struct services *services,
     redirection_check_streams(&health, server);
 }
 
+uint64_t services_take_login_wait_ns(struct services *services)
+{
+    return atomic_exchange(&services->login_wait_ns, 0);
+}
+
 void services_on_status(struct rpc_call *call, enum grpc_code code,
                         const char *text)
 {

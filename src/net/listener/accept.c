@@ -4,8 +4,10 @@
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
 #include "chorad/base/loop_timer.h"
+#include "chorad/base/units.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -80,6 +82,8 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
     (void)status;
     (void)events;
+    if (listener->backlog_since_ms == 0)
+        listener->backlog_since_ms = uv_now(poll->loop);
     for (unsigned i = 0; i < ACCEPT_TURN && !listener->listeners->paused; i++) {
         int fd;
 
@@ -93,14 +97,40 @@ static void on_readable(uv_poll_t *poll, int status, int events)
             loop_timer_part(before);
             continue;
         }
-        /* The backlog is empty. */
-        if (errno == EAGAIN || errno == EWOULDBLOCK)
+        if (errno == EAGAIN || errno == EWOULDBLOCK) {
+            listener->backlog_since_ms = 0;
             return;
+        }
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS ||
             errno == ENOMEM)
             pause_accepting(listener->listeners, errno);
         /* Any other error affects only that one connection. */
     }
+}
+
+static bool has_backlog(const struct listener *listener)
+{
+    struct pollfd pending = {.fd = listener->fd, .events = POLLIN};
+
+    return poll(&pending, 1, 0) == 1;
+}
+
+/* A turn can end with the last connection of the backlog, so the socket is asked again. */
+uint64_t listeners_wait_ns(struct listeners *listeners)
+{
+    uint64_t now_ms = uv_now(listeners->config.loop);
+    uint64_t since_ms = now_ms;
+
+    for (size_t i = 0; i < listeners->listeners_n; i++) {
+        struct listener *listener = listeners->listeners[i];
+
+        if (listener->backlog_since_ms != 0 && !has_backlog(listener))
+            listener->backlog_since_ms = 0;
+        if (listener->backlog_since_ms != 0 &&
+            listener->backlog_since_ms < since_ms)
+            since_ms = listener->backlog_since_ms;
+    }
+    return (now_ms - since_ms) * NS_PER_MS;
 }
 
 void accept_init(struct listeners *listeners)

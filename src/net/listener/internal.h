@@ -30,6 +30,8 @@ struct listener {
     struct listener_target target;
     int fd;
     char *path; /* of a unix socket, else NULL */
+    /* The loop time since which the backlog has not been seen empty, or 0. */
+    uint64_t backlog_since_ms;
 };
 
 struct listeners {

@@ -74,6 +74,8 @@ struct engine {
     struct leadership leadership;
     struct stall stall;
     struct follower_report reports[RAFT_CONF_CHANGES_MAX];
+    bool clients_are_waiting;   /* at this member */
+    uint64_t clients_waited_ns; /* at any member, most recently; 0: never */
     struct transferees transferees;
     struct leader_priority priority;
     struct fast_failover fast_failover;

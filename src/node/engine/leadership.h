@@ -30,6 +30,14 @@ size_t engine_connected_since(const struct engine *engine, uint64_t since_ns,
 /* Returns the largest backlog of the other members that a commit needs. Any thread. */
 uint64_t engine_quorum_backlog_bytes(const struct engine *engine);
 
+/* ---- reports.c ---- */
+
+/* Records whether new clients of this member wait to connect. A follower reports that to
+ * its leader. */
+void engine_set_clients_waiting(struct engine *engine, bool are_waiting);
+/* Returns when this member or a follower last said that its clients wait; 0: never. */
+uint64_t engine_clients_waited_ns(const struct engine *engine);
+
 /* ---- transferee.c ---- */
 
 /* Records since when this member's connection to the voter's registered URL has worked

@@ -79,6 +79,20 @@ void engine_update_backlog(struct engine *engine)
                           memory_order_relaxed);
 }
 
+/* ---- clients that wait to connect ---- */
+
+void engine_set_clients_waiting(struct engine *engine, bool are_waiting)
+{
+    engine->clients_are_waiting = are_waiting;
+    if (are_waiting)
+        engine->clients_waited_ns = engine->freshness.last_tick_ns;
+}
+
+uint64_t engine_clients_waited_ns(const struct engine *engine)
+{
+    return engine->clients_waited_ns;
+}
+
 /* ---- sending and receiving ---- */
 
 void engine_write_report(const struct engine *engine,
@@ -89,6 +103,7 @@ void engine_write_report(const struct engine *engine,
         .delay_ms = engine->stall.delay_ns / NS_PER_MS,
         .priority = engine->priority.offered,
         .dialed_by = engine->transferees.dialed_by,
+        .clients_are_waiting = engine->clients_are_waiting,
         .is_manual = engine->priority.transfer_is_manual};
 
     if (message->type == RAFT_MSG_HEARTBEAT &&
@@ -115,6 +130,8 @@ static void record_report(struct engine *engine,
             .dialed_by = report->dialed_by,
             .is_blank = report->is_blank,
         };
+    if (report->clients_are_waiting)
+        engine->clients_waited_ns = engine->freshness.last_tick_ns;
     if (known->id == message->from)
         known->unflushed_bytes = report->backlog_bytes;
     engine_update_backlog(engine);

@@ -20,6 +20,7 @@ void health_report_encode(const struct health_report *report,
         message->index = report->delay_ms;
         message->log_term = report->priority + 1;
         message->commit = report->dialed_by;
+        message->reject = report->clients_are_waiting;
     } else if (message->type == RAFT_MSG_TIMEOUT_NOW) {
         message->index = report->is_manual;
     } else if (message->type == RAFT_MSG_SNAP) {
@@ -41,6 +42,7 @@ struct health_report health_report_decode(const struct raft_message *message)
         report.priority =
             report.is_blank ? UNREPORTED_PRIORITY : message->log_term - 1;
         report.dialed_by = report.is_blank ? UINT64_MAX : message->commit;
+        report.clients_are_waiting = message->reject;
     } else if (message->type == RAFT_MSG_TIMEOUT_NOW) {
         report.is_manual = message->index == 1;
     } else if (message->type == RAFT_MSG_SNAP) {

@@ -1,14 +1,14 @@
 /* Encodes what members report to each other in fields of Raft messages that Raft does not
  * read. Pure functions.
  *
- *   message           | index         reject_hint  log_term      commit
- *   ------------------+----------------------------------------------------------
- *   MsgHeartbeat      | -             backlog      -             (Raft)
- *   MsgHeartbeatResp  | delay, in ms  backlog      priority + 1  dialed_by
- *   MsgAppResp        | (Raft)        backlog      -             -
- *     with `reject`   | (Raft)        (Raft)       (Raft)        -
- *   MsgTimeoutNow     | 1 if manual   -            -             -
- *   MsgSnap           | image bytes   -            (repair)      -
+ *   message           | index         reject_hint  log_term      commit     reject
+ *   ------------------+------------------------------------------------------------------
+ *   MsgHeartbeat      | -             backlog      -             (Raft)     -
+ *   MsgHeartbeatResp  | delay, in ms  backlog      priority + 1  dialed_by  clients wait
+ *   MsgAppResp        | (Raft)        backlog      -             -          (Raft)
+ *     with `reject`   | (Raft)        (Raft)       (Raft)        -          (Raft)
+ *   MsgTimeoutNow     | 1 if manual   -            -             -          -
+ *   MsgSnap           | image bytes   -            (repair)      -          -
  *
  * etcd ignores these fields and sends 0, as does a release that predates one of them. So 0
  * must always be a harmless value, and a field never changes its meaning. */
@@ -30,6 +30,8 @@ struct health_report {
     uint64_t priority;
     /* The voters that have a stream open to the follower, plus the follower itself. */
     uint64_t dialed_by;
+    /* New clients of the follower wait to connect. */
+    bool clients_are_waiting;
     /* Set by decoding if the message has no priority. `priority` is then 1, the flag's
      * default, and `dialed_by` is UINT64_MAX. */
     bool is_blank;

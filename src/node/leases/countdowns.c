@@ -103,6 +103,7 @@ void leases_promote(struct leases *leases, uint64_t now_ns)
 
     lessor_promote(lessor, now_ns, engine_election_ns(engine));
     leases->horizon = (struct horizon){.tick_ns = now_ns};
+    leases->was_held = false;
     leases->term = engine_term(engine);
     leases->countdowns_due_ns = 0;
     /* A sole voter resumes no countdowns. It may come from a forced new

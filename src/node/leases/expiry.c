@@ -158,14 +158,42 @@ static uint64_t pending_since(struct leases *leases, uint64_t now_ns)
     return arrived_ns < leases->applying_ns ? arrived_ns : leases->applying_ns;
 }
 
-void leases_check_expiry(struct leases *leases, uint64_t now_ns)
+static void log_hold(struct leases *leases, bool is_held)
+{
+    if (is_held == leases->was_held)
+        return;
+    leases->was_held = is_held;
+    if (is_held)
+        log_warn("delaying the expiry of leases, because clients wait to "
+                 "connect to a member",
+                 LOG_U64("max-delay-seconds", HORIZON_HOLD_MAX_NS / NS_PER_S));
+    else if (leases->horizon.held_ns != 0)
+        log_warn("stopped delaying the expiry of leases, although clients "
+                 "still wait to connect",
+                 LOG_U64("after-seconds", HORIZON_STORM_MAX_NS / NS_PER_S),
+                 LOG_STR("remedy", "remove the cause that a member logs with "
+                                   "\"new clients wait to connect\""));
+    else
+        log_info("leases expire on time again");
+}
+
+static uint64_t advance_horizon(struct leases *leases, uint64_t now_ns)
 {
     uint64_t late_ns =
         STALL_HEARTBEATS * engine_heartbeat_ms(leases->engine) * NS_PER_MS;
+    uint64_t served_ns = horizon_tick(&leases->horizon, now_ns,
+                                      pending_since(leases, now_ns), late_ns);
+    uint64_t held_ns = horizon_hold(&leases->horizon, now_ns,
+                                    engine_clients_waited_ns(leases->engine));
 
+    log_hold(leases, held_ns < now_ns);
+    return held_ns < served_ns ? held_ns : served_ns;
+}
+
+void leases_check_expiry(struct leases *leases, uint64_t now_ns)
+{
     lessor_expire_until(leases->domain->lessor,
-                        horizon_tick(&leases->horizon, now_ns,
-                                     pending_since(leases, now_ns), late_ns));
+                        advance_horizon(leases, now_ns));
     revoke_expired(leases);
     leases_check_countdowns(leases, now_ns);
     if (now_ns - leases->last_checkpoint_ns < CHECKPOINTS_EVERY_NS)

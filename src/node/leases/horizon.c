@@ -17,3 +17,19 @@ uint64_t horizon_tick(struct horizon *horizon, uint64_t now_ns,
             until_ns = horizon->stall_ns[i];
     return until_ns;
 }
+
+uint64_t horizon_hold(struct horizon *horizon, uint64_t now_ns,
+                      uint64_t waited_ns)
+{
+    if (waited_ns == 0 || waited_ns + HORIZON_CALM_NS < now_ns) {
+        horizon->held_ns = 0;
+        return now_ns;
+    }
+    if (horizon->held_ns == 0)
+        horizon->held_ns = now_ns;
+    if (now_ns - horizon->held_ns > HORIZON_STORM_MAX_NS)
+        return now_ns;
+    return now_ns - horizon->held_ns > HORIZON_HOLD_MAX_NS
+               ? now_ns - HORIZON_HOLD_MAX_NS
+               : horizon->held_ns;
+}

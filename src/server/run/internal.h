@@ -18,6 +18,8 @@ struct server {
     uv_timer_t watch_tick;
     uv_prepare_t availability_check;
     uint64_t availability_due_ms; /* loop time of the next check */
+    uint64_t waiting_warning_due_ns;
+    uint64_t slow_handshakes_drained_ns; /* when their leaky bucket is empty */
     uv_work_t stopping_shards;
     struct auth_tokens *auth_tokens;
     unsigned bcrypt_cost;

@@ -93,6 +93,23 @@ static void decodes_the_released_format(void **state)
     assert_true(health_report_decode(&message).is_manual);
 }
 
+static void carries_waiting_clients_only_in_heartbeat_responses(void **state)
+{
+    const struct health_report report = {.clients_are_waiting = true};
+
+    (void)state;
+    for (enum raft_message_type type = 0; type < RAFT_MSG_TYPES; type++) {
+        struct raft_message message = from_raft(type, false);
+
+        assert_false(health_report_decode(&message).clients_are_waiting);
+        health_report_encode(&report, &message);
+        assert_int_equal(message.reject, type == RAFT_MSG_HEARTBEAT_RESP);
+        message.reject = true;
+        assert_int_equal(health_report_decode(&message).clients_are_waiting,
+                         type == RAFT_MSG_HEARTBEAT_RESP);
+    }
+}
+
 static void etcd_has_the_default_priority(void **state)
 {
     struct raft_message message = {.type = RAFT_MSG_HEARTBEAT_RESP};
@@ -112,6 +129,7 @@ int main(void)
         cmocka_unit_test(encodes_the_released_format),
         cmocka_unit_test(leaves_other_messages_alone),
         cmocka_unit_test(decodes_the_released_format),
+        cmocka_unit_test(carries_waiting_clients_only_in_heartbeat_responses),
         cmocka_unit_test(etcd_has_the_default_priority),
     };
 

@@ -48,6 +48,9 @@ static void password_back(struct loop_task *task)
     /* The job has left the pool, so password_cancel must ignore it from now
      * on. */
     job->call->state = NULL;
+    if (job->pool_err == 0 && job->matches)
+        atomic_store(&services_of(job->call)->login_wait_ns,
+                     job->pool.waited_ns);
     job->then(job, job->pool_err < 0 ? job->pool_err : job->err);
     pool_job_release(&job->pool);
 }
