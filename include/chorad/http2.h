@@ -77,6 +77,8 @@ struct http2_config {
     uint64_t keepalive_interval_ms;
     uint64_t keepalive_timeout_ms;
     void *arg; /* returned by http2_arg */
+    /* Private; see http2_send_away. Starts at 0. */
+    _Atomic uint64_t quiet_until_ns;
 };
 
 /* The protocol to give to shards_take, with a struct http2_config, which
@@ -99,6 +101,11 @@ void *http2_user(const struct http2_stream *stream);
  * on_request. */
 void http2_hand_over(struct http2_stream *stream,
                      const struct http2_handler *handler, void *arg);
+
+/* Sends a GOAWAY on the stream's connection, whose open streams continue. For `quiet_ns`, new
+ * connections with the same configuration get no SETTINGS unless they send a request. A gRPC
+ * client waits for the SETTINGS, and uses its other endpoints meanwhile. */
+void http2_send_away(struct http2_stream *stream, uint64_t quiet_ns);
 
 /* Returns the first request header; `next` links to the others. */
 const struct http2_field *http2_fields(const struct http2_stream *stream);

@@ -364,6 +364,9 @@ int rpc_status_of(const struct rpc_call *pub, int err);
 /* Refuses a call to a member that serves no clients. Only a call that is not redirectable
  * gets the reason. */
 void redirect_new_call(struct call *call, const char *reason);
+/* Keeps the client from reopening the stream on the same connection, if `err` means that it
+ * should try another member. Call it before the stream's status is sent. */
+void redirect_connection(struct call *call, int err);
 /* Does this shard's part of rpc_redirect_streams. */
 void redirect_shard_streams(struct rpc_shard *shard);
 

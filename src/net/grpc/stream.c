@@ -33,6 +33,7 @@ void rpc_finish_text(struct rpc_call *pub, int grpc_code, const char *text)
 void rpc_finish(struct rpc_call *pub, int err)
 {
     call_of(pub)->err = err;
+    redirect_connection(call_of(pub), err);
     if (err == 0)
         rpc_finish_text(pub, GRPC_OK, NULL);
     else

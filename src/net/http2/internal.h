@@ -190,7 +190,7 @@ struct http2_stream {
 struct http2_session {
     nghttp2_session *ng;
     struct connection *connection;
-    const struct http2_config *config;
+    struct http2_config *config;
     struct guard guard;
     struct order order;
     struct shard_timer timer;  /* checks the timeouts */
@@ -208,14 +208,15 @@ struct http2_session {
     struct budget_window wide; /* see window.c */
     uint64_t large_ns;         /* when a large message was last complete */
     uint64_t opened_ns;
-    uint64_t block_ns;    /* start of the current header block; 0: none */
-    int32_t block_id;     /* the stream of that block */
-    uint64_t ping_ns;     /* the client's last ping */
-    uint64_t own_ping_ns; /* our unacknowledged ping; 0: none */
-    unsigned strikes;     /* pings that came too soon */
-    bool sent_since_ping; /* headers or data */
-    bool pings_allowed;   /* gRPC's keepalive policy does not apply */
-    bool greeted;         /* the client's SETTINGS have arrived */
+    uint64_t quiet_until_ns; /* see http2_send_away; 0 once it may send */
+    uint64_t block_ns;       /* start of the current header block; 0: none */
+    int32_t block_id;        /* the stream of that block */
+    uint64_t ping_ns;        /* the client's last ping */
+    uint64_t own_ping_ns;    /* our unacknowledged ping; 0: none */
+    unsigned strikes;        /* pings that came too soon */
+    bool sent_since_ping;    /* headers or data */
+    bool pings_allowed;      /* gRPC's keepalive policy does not apply */
+    bool greeted;            /* the client's SETTINGS have arrived */
     bool draining;
     bool ending;
 };

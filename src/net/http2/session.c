@@ -405,6 +405,7 @@ static void *session_open(struct connection *connection, void *arg)
     list_init(&session->all);
     list_init(&session->unsettled);
     session->opened_ns = shard_now_ns(connection_shard(connection));
+    session->quiet_until_ns = atomic_load(&session->config->quiet_until_ns);
     guard_open(&session->guard, session->opened_ns);
     order_open(&session->order);
     memory = memory_of(session);
@@ -468,11 +469,22 @@ static bool is_over(const struct http2_session *session)
            nghttp2_session_want_read(session->ng) == 0;
 }
 
+static bool stays_quiet(struct http2_session *session)
+{
+    if (session->quiet_until_ns <=
+            shard_now_ns(connection_shard(session->connection)) ||
+        session->streams_n > 0 || session->draining || session->ending)
+        session->quiet_until_ns = 0;
+    return session->quiet_until_ns != 0;
+}
+
 static bool session_output(void *state)
 {
     struct http2_session *session = state;
     struct connection *c = session->connection;
 
+    if (session->quiet_until_ns != 0 && stays_quiet(session))
+        return false;
     while (connection_room(c) > 0) {
         const uint8_t *data;
         ssize_t n = nghttp2_session_mem_send(session->ng, &data);
@@ -510,6 +522,15 @@ static void session_drain(void *state)
                                 NGHTTP2_NO_ERROR, (const uint8_t *)reason,
                                 sizeof(reason) - 1);
     connection_want_output(session->connection);
+}
+
+void http2_send_away(struct http2_stream *stream, uint64_t quiet_ns)
+{
+    if (stream->session->draining)
+        return;
+    atomic_store(&stream->session->config->quiet_until_ns,
+                 shard_now_ns(http2_shard(stream)) + quiet_ns);
+    session_drain(stream->session);
 }
 
 static bool session_is_idle(const void *state)

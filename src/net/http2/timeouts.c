@@ -87,12 +87,14 @@ static void end_idle_streams(struct http2_session *session, uint64_t now_ns)
 }
 
 /* Returns the time of the next check, which is earlier than usual if the
- * keepalive interval or timeout is short. */
+ * keepalive interval or timeout is short, or if the session is quiet. */
 static uint64_t next_check(const struct http2_session *session, uint64_t now_ns)
 {
     const struct http2_config *config = session->config;
     uint64_t wait_ns = CHECK_INTERVAL_NS;
 
+    if (session->quiet_until_ns > now_ns)
+        return session->quiet_until_ns;
     if (config->keepalive_interval_ms > 0) {
         uint64_t ns = session->own_ping_ns != 0
                           ? config->keepalive_timeout_ms * NS_PER_MS
@@ -111,6 +113,8 @@ static void check_session(struct shard_timer *timer)
     struct shard *shard = connection_shard(session->connection);
     uint64_t now_ns = shard_now_ns(shard);
 
+    if (session->quiet_until_ns != 0)
+        connection_want_output(session->connection);
     /* Skip all timeouts while the memory budget throttles the connection. It is
      * not read, so an active client would appear silent. */
     if (input_is_throttled(session)) {
