@@ -146,6 +146,7 @@ struct rpc_call {
     bool has_certificate;
     struct bytes api_version; /* "client-api-version" */
     bool has_leader;          /* the client sent "hasleader: true" */
+    bool is_grpc_go;          /* its "user-agent" begins with "grpc-go/" */
     /* W3C Trace Context; kept only if the server has `on_status`. */
     struct bytes traceparent;
     struct bytes tracestate;

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -206,7 +207,8 @@ var streamPlays = map[string]func(w *authWorld, caller string,
 		said = append(said, f.next())
 		w.remove(mine+"led/oldest", "")
 		said = append(said, f.next())
-		if err := f.stream.SendMsg(watchOf(mine+"k", "")); err != nil {
+		// A stream that has ended returns io.EOF, and has reported its error above.
+		if err := f.stream.SendMsg(watchOf(mine+"k", "")); err != nil && err != io.EOF {
 			w.t.Fatal(err)
 		}
 		return append(said, f.next())
@@ -371,7 +373,10 @@ func TestAuthWait(t *testing.T) {
 				done := w.waiting("nobody", call.method, call.request)
 				w.enable(true)
 				w.remove(mine+"lock/1", "")
-				return []string{<-done, fmt.Sprint(w.locks())}
+				// chorad may close the call before the lock is free, so that its client logs in.
+				result := <-done
+				isRefused := strings.Contains(result, "user name is empty") || strings.Contains(result, "server stopped")
+				return []string{fmt.Sprint(isRefused), fmt.Sprint(w.locks())}
 			})
 		})
 	}

@@ -4,6 +4,9 @@
  *                ^                                               |
  *                '-------------- the permission returns ---------'
  *
+ * A call waits only if a grant can help its caller. Otherwise it is lost, and ends at the
+ * next sweep: it has no user, its user is revoked, or its client must log in again.
+ *
  * Invariants
  *   1. The call asks access_guard_permits after it has chosen the revisions to send, and
  *      before it sends them. Nothing that was applied after a withdrawal is therefore sent.
@@ -29,8 +32,12 @@ struct access_guard_kind {
     bool (*may_read)(struct access_guard *guard, const struct auth_who *who);
     /* The permission has returned. */
     void (*resume)(struct access_guard *guard);
-    /* Must fail the call with `err`, the error of a member that stops. */
+    /* The guard is closed. Must fail the call with `err`, the error of a member that stops,
+     * or else end all that the call reads and open the guard again. */
     void (*end)(struct access_guard *guard, int err);
+    /* The call consists of parts, and `may_read` marks those that are forbidden. The others
+     * continue while it is suspended, and `resume` runs at each sweep in that time. */
+    bool has_parts;
 };
 
 /* Embedded in a call's state. Zeroed memory is closed, and permits nothing. */
@@ -41,6 +48,9 @@ struct access_guard {
         holder;          /* without a name until the caller is identified */
     uint64_t checked_at; /* the count of withdrawals at the last check */
     uint64_t end_ns;     /* 0: permitted */
+    bool is_lost;
+    /* Set by the call: it serves other users too, so it does not wait for a deleted one. */
+    bool is_shared;
     struct list link;
 };
 
@@ -53,6 +63,8 @@ void access_guard_identify(struct access_guard *guard);
 void access_guard_close(struct access_guard *guard);
 
 bool access_guard_permits(struct access_guard *guard);
+/* Returns whether the parts that `may_read` has not marked may continue. */
+bool access_guard_permits_parts(struct access_guard *guard);
 bool access_guard_may_read(const struct access_guard *guard,
                            const struct auth_who *who, struct bytes key,
                            struct bytes end);

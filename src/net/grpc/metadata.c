@@ -138,6 +138,9 @@ static void read_own(struct call *call, const struct http2_field *field)
         pub->has_leader = pub->has_leader || IS(field->value, "true");
     else if (IS(name, "client-api-version"))
         keep_first(call, &pub->api_version, field->value);
+    else if (IS(name, "user-agent"))
+        pub->is_grpc_go =
+            bytes_has_prefix(field->value, bytes_of("grpc-go/", 8));
     else if (IS(name, "token"))
         keep_first(call, &pub->token, field->value);
     else if (IS(name, "authorization"))

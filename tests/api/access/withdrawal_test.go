@@ -176,10 +176,11 @@ func TestWatcherCreatedWhileAuthWasDisabled(t *testing.T) {
 		response, err := stream.Recv()
 		return []string{response.String()}, err
 	})
+	events.expect("allowed")
 	events.expectNothing()
 	harness.Must(t, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{
 		CancelRequest: &pb.WatchCancelRequest{WatchId: 1}}}))
-	events.expect("canceled", "allowed")
+	events.expect("canceled")
 }
 
 func TestWithdrawalEndsLongReads(t *testing.T) {

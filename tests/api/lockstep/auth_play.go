@@ -464,6 +464,8 @@ func (p *AuthPlayer) watch() error {
 		p.g.watchCreate(nil)}
 	for _, create := range creates {
 		create.WatchId = 0
+		// With both options, chorad may take the stream for that of etcd's gRPC proxy.
+		create.ProgressNotify = create.ProgressNotify && !create.PrevKv
 		create.StartRevision = max(-1, -create.StartRevision)
 		create.StartRevision = min(create.StartRevision, 0)
 	}

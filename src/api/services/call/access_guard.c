@@ -82,38 +82,68 @@ static bool may_read_all(struct access_guard *guard, struct bytes name)
             guard->kind->may_read(guard, &who));
 }
 
-/* Returns 0 if the call may continue, and otherwise the time at which it ends. */
-static uint64_t check_guard(struct access_guard *guard)
+/* Returns whether no grant can help the caller of a call that may not continue. A token does
+ * not pass to a new user of the same name, but its client can log in as that user. The call
+ * therefore waits for a deleted user, until the name may read again. */
+static bool is_beyond_grant(struct access_guard *guard, enum auth_loss loss)
+{
+    if (loss == AUTH_LOST_LOGIN || guard->holder.name.len == 0)
+        return true;
+    if (loss != AUTH_LOST_USER || !guard->holder.has_token)
+        return false;
+    if (guard->is_shared || may_read_all(guard, guard->holder.name))
+        return true;
+    /* The new user's permissions must not remain in the marks of the call's parts. */
+    (void)may_read_all(guard, bytes_of("", 0));
+    return false;
+}
+
+/* Returns whether the whole call may continue. If not, sets the time at which it ends. */
+static bool check_guard(struct access_guard *guard)
 {
     struct access_guards *guards = guards_of(guard);
     uint64_t checked_at = guard->checked_at;
     enum auth_loss loss;
 
     guard->checked_at = atomic_load(guards->withdrawals);
+    if (guard->is_lost)
+        return false;
     access_guard_identify(guard);
     loss = auth_loss_since(guards->auth, &guard->holder, checked_at);
-    if (loss == AUTH_LOST_LOGIN)
-        return clock_mono_ns();
-    if ((loss == AUTH_LOST_NOTHING && guard->end_ns == 0) ||
+    if (loss == AUTH_LOST_NOTHING && guard->end_ns == 0)
+        return true;
+    if (loss != AUTH_LOST_LOGIN &&
         may_read_all(guard, loss == AUTH_LOST_USER ? bytes_of("", 0)
                                                    : guard->holder.name))
-        return 0;
-    return guard->end_ns != 0 ? guard->end_ns : clock_mono_ns() + GRACE_NS;
+        return true;
+    guard->is_lost = is_beyond_grant(guard, loss);
+    if (guard->is_lost)
+        guard->end_ns = clock_mono_ns();
+    else if (guard->end_ns == 0)
+        guard->end_ns = clock_mono_ns() + GRACE_NS;
+    return false;
+}
+
+bool access_guard_permits_parts(struct access_guard *guard)
+{
+    struct access_guards *guards;
+
+    if (guard->call == NULL)
+        return false;
+    guards = guards_of(guard);
+    if (guard->checked_at == atomic_load(guards->withdrawals))
+        return !guard->is_lost;
+    if (guard->end_ns != 0)
+        (void)check_guard(guard); /* only the sweep resumes a call */
+    else
+        move_guard(guard, check_guard(guard) ? &guards->permitted
+                                             : &guards->suspended);
+    return !guard->is_lost;
 }
 
 bool access_guard_permits(struct access_guard *guard)
 {
-    struct access_guards *guards;
-
-    if (guard->call == NULL || guard->end_ns != 0)
-        return false;
-    guards = guards_of(guard);
-    if (guard->checked_at == atomic_load(guards->withdrawals))
-        return true;
-    guard->end_ns = check_guard(guard);
-    move_guard(guard,
-               guard->end_ns == 0 ? &guards->permitted : &guards->suspended);
-    return guard->end_ns == 0;
+    return access_guard_permits_parts(guard) && guard->end_ns == 0;
 }
 
 /* ---- the sweep ---- */
@@ -135,16 +165,15 @@ static void end_guard(struct access_guard *guard)
 static void retry_guard(struct access_guard *guard)
 {
     struct access_guards *guards = guards_of(guard);
-    uint64_t now_ns;
 
-    guard->end_ns = check_guard(guard);
-    now_ns = clock_mono_ns();
+    if (check_guard(guard))
+        guard->end_ns = 0;
     move_guard(guard,
                guard->end_ns == 0 ? &guards->permitted : &guards->retried);
-    if (guard->end_ns == 0)
-        guard->kind->resume(guard);
-    else if (now_ns >= guard->end_ns)
+    if (guard->end_ns != 0 && clock_mono_ns() >= guard->end_ns)
         end_guard(guard);
+    else if (guard->end_ns == 0 || guard->kind->has_parts)
+        guard->kind->resume(guard);
 }
 
 static struct access_guard *last_guard(const struct list *list)

@@ -164,8 +164,10 @@ static void end_range_stream(struct access_guard *guard, int err)
 
 static int permit_stream(struct range_stream *s)
 {
-    static const struct access_guard_kind guarded = {
-        may_read_range, resume_range_stream, end_range_stream};
+    static const struct access_guard_kind guarded = {.may_read = may_read_range,
+                                                     .resume =
+                                                         resume_range_stream,
+                                                     .end = end_range_stream};
 
     access_guard_open(&s->guard, s->call, &guarded);
     return access_range(s->call, codec_bytes(s->req.key),

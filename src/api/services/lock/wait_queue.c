@@ -350,8 +350,8 @@ static void end_waiter(struct access_guard *guard, int err)
 int wait_queue_join(struct waiter *waiter, struct bytes prefix,
                     struct bytes end)
 {
-    static const struct access_guard_kind guarded = {may_read_queue,
-                                                     resume_waiter, end_waiter};
+    static const struct access_guard_kind guarded = {
+        .may_read = may_read_queue, .resume = resume_waiter, .end = end_waiter};
     struct wait_queues *queues;
     struct wait_queue *queue;
     bool fresh;

@@ -35,6 +35,21 @@ void watch_leave_behind(struct watcher *watcher)
     list_remove(&stream->behind_link);
 }
 
+void watch_hold(struct watcher *watcher)
+{
+    watch_pin_held(watcher);
+    watch_leave_behind(watcher);
+    watcher->state = WATCHER_HELD;
+    list_add_first(&watcher->stream->held, &watcher->waiting);
+}
+
+void watch_leave_held(struct watcher *watcher)
+{
+    list_detach(&watcher->waiting);
+    if (list_is_empty(&watcher->stream->held))
+        watch_pin_end_held(watcher->stream->pin);
+}
+
 void watch_mark_dead(struct watcher *watcher)
 {
     watch_leave_behind(watcher);

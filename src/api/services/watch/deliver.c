@@ -74,8 +74,8 @@ static void match_live(void *arg, struct range_link *link)
 
 /* Sends the round's events to the live watchers. A watcher whose stream is over
  * its budget falls behind instead, and reads the events from the store once the
- * stream has drained. Watchers beyond the round_watchers limit also fall
- * behind. */
+ * stream has drained. Forbidden watchers, and those beyond the round_watchers
+ * limit, also fall behind. */
 static void send_live(struct watch_round *round)
 {
     for (size_t i = 0; i < round->n_touched; i++) {
@@ -84,7 +84,7 @@ static void send_live(struct watch_round *round)
         int64_t stopped_rev;
 
         if (i >= service_limits()->round_watchers ||
-            !watch_may_send(watcher->stream)) {
+            !watch_may_send(watcher->stream) || watch_is_forbidden(watcher)) {
             watch_fall_behind(watcher, round->batch->events[first->event].rev);
             watcher->first = watcher->last = WATCH_NO_DELIVERY;
             continue;
@@ -103,12 +103,9 @@ static void send_live(struct watch_round *round)
 
 static void respond_progress(struct watch_shard *shard)
 {
-    LIST_FOR_EACH (link, &shard->streams) {
-        struct watch_stream *s = container_of(link, struct watch_stream, link);
-
-        if (s->progress_rev != 0)
-            watch_respond_progress(s);
-    }
+    LIST_FOR_EACH (link, &shard->awaiting_progress)
+        watch_respond_progress(
+            container_of(link, struct watch_stream, progress_link));
 }
 
 /* Live watchers whose range may have changed in the skipped revisions catch up

@@ -4,7 +4,8 @@
  *
  *   live      events after `seen` reach it by the batches;
  *   behind    lagging, and must read the store from next_rev: it starts in the
- *             past, or its stream was too slow or suspended (access_guard.h);
+ *             past, or its stream was too slow;
+ *   held      lagging, and waits for a withdrawn permission to return (withdraw.c);
  *   dead      its next revision is no longer available; the id stays reserved until the
  *             client cancels.
  *
@@ -26,6 +27,7 @@
 #include "chorad/base/map.h"
 #include "chorad/base/metrics.h"
 #include "chorad/grpc.h"
+#include "rpc.pb-c.h"
 
 /* As service_limits.stream_bytes, but for all streams of a connection together. */
 #define WATCH_BACKLOG_BYTES ((size_t)4 << 20)
@@ -37,13 +39,13 @@
 
 #define WATCH_NO_DELIVERY UINT32_MAX
 
-enum watcher_state { WATCHER_LIVE, WATCHER_BEHIND, WATCHER_DEAD };
+enum watcher_state { WATCHER_LIVE, WATCHER_BEHIND, WATCHER_HELD, WATCHER_DEAD };
 
 struct watcher {
     struct range_link link;
     struct watch_stream *stream;
     struct map_node by_id;
-    /* In the stream's `behind` or `unsynced`, or detached. */
+    /* In the stream's `behind`, `held` or `unsynced`, or detached. */
     struct list waiting;
     int64_t id;
     int64_t start_rev; /* as asked for; 0: from now on */
@@ -60,7 +62,8 @@ struct watcher {
     bool prev_kv;
     bool fragment;
     bool progress;
-    bool quiet; /* nothing sent since the last progress tick */
+    bool quiet;         /* nothing sent since the last progress tick */
+    bool was_forbidden; /* at the guard's last check; see watch_is_forbidden */
 };
 
 struct watch_stream {
@@ -69,6 +72,8 @@ struct watch_stream {
     struct access_guard guard;
     struct list link;   /* in the shard's `streams` */
     struct list behind; /* newest first */
+    struct list held;
+    struct watch_refusals *refusals; /* see proxy.c; NULL: none */
     /* Its turn to lead scans (schedule.c): the revisions that are left of it, and the
      * oldest at which its next scan may begin. */
     int64_t turn_revs;
@@ -81,7 +86,8 @@ struct watch_stream {
     struct list behind_link; /* in the shard's `behind`, while a watcher lags */
     struct map watchers;     /* by id */
     int64_t next_id;
-    int64_t progress_rev; /* a progress request waits for it; 0: none */
+    int64_t progress_rev;      /* a progress request waits for it; 0: none */
+    struct list progress_link; /* in `awaiting_progress`, while one waits */
     uint64_t progress_due_ns;
     size_t
         progress_at; /* the next bucket to get notifications; 0 between rounds */
@@ -137,6 +143,9 @@ struct watch_shard {
     struct mvcc_reader *reader;       /* made with the first watcher */
     struct range_index *index;
     struct list streams;
+    /* The streams with a pending progress request. A batch visits only these, so that
+     * the cost of a write does not grow with the number of idle streams. */
+    struct list awaiting_progress;
     struct list
         behind; /* streams with lagging watchers; the last has the turn */
     struct change_lists lists;
@@ -182,12 +191,42 @@ static inline bool watcher_wants_prev(const struct watcher *watcher,
  * thread only. */
 struct watch_shard *watch_shard_of(const struct rpc_call *call);
 
+/* ---- watchers (watch.c) ---- */
+
+/* Returns the next unused id. The client may have chosen some ids itself. */
+int64_t watch_take_id(struct watch_stream *stream);
+/* Does not notify the client. */
+void watch_free_watcher(struct watcher *watcher);
+
+/* ---- withdrawn access (withdraw.c) ---- */
+
+void watch_open_guard(struct watch_stream *stream);
+
+/* ---- streams of etcd's gRPC proxy (proxy.c) ---- */
+
+/* Return whether the proxy may have sent the call's headers, or the request. A stream is the
+ * proxy's, and has guard.is_shared set, while both have always been true. */
+bool watch_proxy_matches_call(const struct rpc_call *call);
+bool watch_proxy_matches_request(const Etcdserverpb__WatchCreateRequest *req);
+/* Responds to a create request whose permission check has failed with `err`. */
+void watch_proxy_refuse(struct watch_stream *stream, int64_t start_rev,
+                        int err);
+/* Forgets the refused watcher with this id. Returns false if there is none. */
+bool watch_proxy_forget(struct watch_stream *stream, int64_t id);
+/* Cancels and frees all watchers, so that the proxy's clients watch again. */
+void watch_proxy_cancel_all(struct watch_stream *stream);
+/* Forgets all refused watchers. */
+void watch_proxy_close(struct watch_stream *stream);
+
 /* ---- responses (send.c) ---- */
 
 /* Returns whether the stream has too much unsent data to accept new events. */
 bool watch_over_budget(const struct watch_stream *stream);
-/* Returns whether the stream accepts events: it is within its budget, and not suspended. */
+/* Returns whether the stream accepts events: it is within its budget, and its caller is not
+ * lost (access_guard.h). Each watcher must also pass watch_is_forbidden. */
 bool watch_may_send(struct watch_stream *stream);
+/* Returns whether nothing may be sent to the watcher. */
+bool watch_is_forbidden(const struct watcher *watcher);
 
 struct watch_response {
     int64_t id;
@@ -241,6 +280,8 @@ void watch_gap(struct changes_follower *follower, int64_t from,
 
 /* ---- progress (progress.c) ---- */
 
+/* Handles a progress request. It stays pending if no response is possible yet. */
+void watch_request_progress(struct watch_stream *stream);
 /* Responds to the stream's progress request, if that is possible now. */
 void watch_respond_progress(struct watch_stream *stream);
 /* Sends the progress notifications that are due. Any thread. */
@@ -253,6 +294,9 @@ struct watch_pin *watch_pin_new(struct mvcc *mvcc);
 void watch_pin_close(struct watch_pin *pin);
 /* Extends the pin to a watcher that has fallen behind. */
 void watch_pin_watcher(const struct watcher *watcher);
+/* Extends the pin to a held watcher, until watch_pin_end_held. */
+void watch_pin_held(const struct watcher *watcher);
+void watch_pin_end_held(struct watch_pin *pin);
 /* Releases what no lagging watcher needs any more, at most ten times a second while
  * there are some. */
 void watch_pin_advance(const struct watch_stream *stream);
@@ -292,6 +336,10 @@ void watch_note_served(struct watcher *watcher);
 void watch_fall_behind(struct watcher *watcher, int64_t next_rev);
 /* Removes the watcher from the lagging list. Does not change its state. */
 void watch_leave_behind(struct watcher *watcher);
+/* Takes a forbidden watcher that lags out of the scans. */
+void watch_hold(struct watcher *watcher);
+/* Removes the watcher from the held list. Does not change its state. */
+void watch_leave_held(struct watcher *watcher);
 /* Makes a lagging watcher dead. The caller notifies the client. */
 void watch_mark_dead(struct watcher *watcher);
 /* Handles a failed read of the changes from `rev` on. Unless `err` is ERR_COMPACTED, it

@@ -45,7 +45,8 @@ void watch_large_begin(struct watch_shard *shard, int64_t rev)
         LIST_FOR_EACH (link, &s->behind) {
             struct watcher *w = watcher_of_waiting(link);
 
-            w->in_round = w->next_rev == rev && rev >= w->compacted;
+            w->in_round = w->next_rev == rev && rev >= w->compacted &&
+                          !watch_is_forbidden(w);
         }
     }
 }

@@ -1,5 +1,5 @@
 /* Pins the oldest revision that a stream has yet to read from the store: for its lagging
- * watchers, and for its large responses, which can outlive the stream. */
+ * and held watchers, and for its large responses, which can outlive the stream. */
 #include "internal.h"
 
 #include "chorad/base/units.h"
@@ -15,6 +15,7 @@ struct watch_pin {
     struct mvcc *mvcc;
     struct mvcc_pin *pin; /* NULL while the stream needs no revision */
     int64_t lag_rev;      /* INT64_MAX: no watcher lags */
+    int64_t held_rev;     /* INT64_MAX: no watcher is held */
     int64_t response_rev; /* INT64_MAX: there is no large response */
     struct list responses;
     uint64_t lag_advanced_ns;
@@ -28,6 +29,7 @@ struct watch_pin *watch_pin_new(struct mvcc *mvcc)
 
     *p = (struct watch_pin){.mvcc = mvcc,
                             .lag_rev = INT64_MAX,
+                            .held_rev = INT64_MAX,
                             .response_rev = INT64_MAX,
                             .has_stream = true};
     list_init(&p->responses);
@@ -38,6 +40,8 @@ static void update_pin(struct watch_pin *p)
 {
     int64_t rev = p->lag_rev < p->response_rev ? p->lag_rev : p->response_rev;
 
+    if (p->held_rev < rev)
+        rev = p->held_rev;
     if (rev == INT64_MAX) {
         mvcc_unpin(p->pin);
         p->pin = NULL;
@@ -73,6 +77,23 @@ void watch_pin_watcher(const struct watcher *watcher)
     if (rev >= p->lag_rev)
         return;
     p->lag_rev = rev;
+    update_pin(p);
+}
+
+void watch_pin_held(const struct watcher *watcher)
+{
+    struct watch_pin *p = watcher->stream->pin;
+    int64_t rev = oldest_needed(watcher, watcher->next_rev);
+
+    if (rev >= p->held_rev)
+        return;
+    p->held_rev = rev;
+    update_pin(p);
+}
+
+void watch_pin_end_held(struct watch_pin *p)
+{
+    p->held_rev = INT64_MAX;
     update_pin(p);
 }
 

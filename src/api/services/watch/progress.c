@@ -30,13 +30,25 @@ void watch_respond_progress(struct watch_stream *stream)
      * is set, however, watchers lag because of a revision that the feed skipped
      * or that has many previous values. etcd would respond in these cases, so
      * the request stays pending. It also stays pending until the shard has seen
-     * its revision, and while the stream is suspended. */
+     * its revision, and while a watcher is forbidden or refused, because the
+     * response speaks for all watchers of the stream. */
     if (stream->shard->changes->seen < stream->progress_rev || stream->in_gap ||
-        !access_guard_permits(&stream->guard))
+        stream->refusals != NULL || !access_guard_permits(&stream->guard))
         return;
     stream->progress_rev = 0;
+    list_detach(&stream->progress_link);
     if (all_synced(stream))
         watch_response(stream, &response);
+}
+
+void watch_request_progress(struct watch_stream *stream)
+{
+    struct watch_shard *shard = stream->shard;
+
+    stream->progress_rev = mvcc_revision(node_mvcc(shard->node));
+    list_detach(&stream->progress_link);
+    list_add_first(&shard->awaiting_progress, &stream->progress_link);
+    watch_respond_progress(stream);
 }
 
 /* Notifies the idle watchers of one hash bucket. A watcher that was sent events
@@ -51,7 +63,8 @@ static void notify_bucket(struct watch_stream *stream, size_t bucket)
         struct watch_response response = {.id = w->id, .revision = seen};
         if (!w->progress)
             continue;
-        if (w->quiet && w->state == WATCHER_LIVE && seen >= w->start_rev)
+        if (w->quiet && w->state == WATCHER_LIVE && seen >= w->start_rev &&
+            !watch_is_forbidden(w))
             watch_response(stream, &response);
         w->quiet = true;
     }

@@ -58,6 +58,10 @@ static bool choose_watcher(struct choice *choice, struct watcher *w)
     struct watch_group *group = choice->group;
 
     choice->visits--;
+    if (watch_is_forbidden(w)) {
+        watch_hold(w);
+        return true;
+    }
     if (w->next_rev < w->compacted || w->next_rev < choice->pruned) {
         end_watcher(w);
         return true;

@@ -86,7 +86,14 @@ bool watch_over_budget(const struct watch_stream *stream)
 
 bool watch_may_send(struct watch_stream *stream)
 {
-    return access_guard_permits(&stream->guard) && !watch_over_budget(stream);
+    return access_guard_permits_parts(&stream->guard) &&
+           !watch_over_budget(stream);
+}
+
+bool watch_is_forbidden(const struct watcher *watcher)
+{
+    return !access_guard_permits(&watcher->stream->guard) &&
+           watcher->was_forbidden;
 }
 
 /* ---- events ---- */

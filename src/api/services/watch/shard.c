@@ -38,6 +38,7 @@ static struct watch_shard *new_shard(const struct rpc_call *call)
     shard->seed = prng_next(&shard->prng);
     shard->index = range_index_new(prng_next(&shard->prng));
     list_init(&shard->streams);
+    list_init(&shard->awaiting_progress);
     list_init(&shard->behind);
     list_init(&shard->lists.by_use);
     shard->follower.batch = watch_batch;

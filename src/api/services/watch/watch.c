@@ -9,7 +9,6 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/codec.h"
-#include "rpc.pb-c.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -42,7 +41,7 @@ static void insert_watcher(struct watch_stream *stream, struct watcher *watcher)
     metric_add(stream->shard->metrics.watchers, 1);
 }
 
-static void free_watcher(struct watcher *watcher)
+void watch_free_watcher(struct watcher *watcher)
 {
     struct watch_stream *stream = watcher->stream;
 
@@ -50,6 +49,8 @@ static void free_watcher(struct watcher *watcher)
         watch_large_forget(watcher);
     if (watcher->state == WATCHER_BEHIND)
         watch_leave_behind(watcher);
+    if (watcher->state == WATCHER_HELD)
+        watch_leave_held(watcher);
     list_detach(&watcher->waiting);
     if (watcher->progress) {
         stream->progress_count--;
@@ -63,26 +64,18 @@ static void free_watcher(struct watcher *watcher)
 
 /* ---- requests ---- */
 
-/* Returns the next unused id. The client may have chosen some ids itself. */
-static int64_t free_id(struct watch_stream *stream)
+int64_t watch_take_id(struct watch_stream *stream)
 {
     while (find_watcher(stream, stream->next_id) != NULL)
         stream->next_id++;
     return stream->next_id++;
 }
 
-/* Returns the cancel reason if the caller may not watch the range, or else
- * NULL. As in etcd, the reason is the full text of a gRPC status. */
-static const char *why_forbidden(struct rpc_call *call, struct bytes key,
-                                 struct bytes end, struct access *access)
+/* Returns the cancel reason for the error of a permission check. As in
+ * etcd, the reason is the full text of a gRPC status. */
+static const char *why_forbidden(int err)
 {
-    int err = access_range(call, key, end, access);
-
-    if (err < 0)
-        call_audit_refused_watch(call, key, end, err);
     switch (err) {
-    case 0:
-        return NULL;
     case ERR_AUTH_TOKEN:
         return "rpc error: code = Unauthenticated desc = etcdserver: invalid "
                "auth token";
@@ -98,25 +91,49 @@ static const char *why_forbidden(struct rpc_call *call, struct bytes key,
     }
 }
 
-static const char *why_not_watched(const struct watch_stream *stream,
-                                   const Etcdserverpb__WatchCreateRequest *req,
-                                   struct bytes key, struct bytes end,
-                                   struct access *access)
+static const char *why_invalid(const struct watch_stream *stream,
+                               const Etcdserverpb__WatchCreateRequest *req,
+                               struct bytes key, struct bytes end)
 {
     bool to_end = end.len == 1 && end.data[0] == 0;
 
-    const char *why;
-
     if (req->start_revision < 0)
         return err_text(ERR_COMPACTED);
-    why = why_forbidden(stream->call, key, end, access);
-    if (why != NULL)
-        return why;
     if (!to_end && end.len > 0 && bytes_cmp(key, end) >= 0)
         return "mvcc: watcher range is empty";
     if (req->watch_id != 0 && find_watcher(stream, req->watch_id) != NULL)
         return "mvcc: duplicate watch ID provided on the WatchStream";
     return NULL;
+}
+
+/* Returns whether the watcher may be created, and otherwise responds with the refusal. */
+static bool admit_watcher(struct watch_stream *stream,
+                          const Etcdserverpb__WatchCreateRequest *req,
+                          struct bytes key, struct bytes end,
+                          struct access *access)
+{
+    struct watch_response refusal = {
+        .id = -1, .created = true, .canceled = true};
+    int err = 0;
+
+    if (!watch_proxy_matches_request(req))
+        stream->guard.is_shared = false;
+    access_guard_identify(&stream->guard);
+    if (req->start_revision >= 0)
+        err = access_range(stream->call, key, end, access);
+    if (err < 0)
+        call_audit_refused_watch(stream->call, key, end, err);
+    if (err < 0 && stream->guard.is_shared) {
+        watch_proxy_refuse(stream, req->start_revision, err);
+        return false;
+    }
+    refusal.cancel_reason =
+        err < 0 ? why_forbidden(err) : why_invalid(stream, req, key, end);
+    if (refusal.cancel_reason == NULL)
+        return true;
+    refusal.revision = mvcc_revision(node_mvcc(stream->shard->node));
+    watch_response(stream, &refusal);
+    return false;
 }
 
 static void set_filters(struct watcher *watcher,
@@ -155,7 +172,7 @@ static struct watcher *new_watcher(struct watch_stream *stream,
 
     watcher->stream = stream;
     list_init(&watcher->waiting);
-    watcher->id = req->watch_id ? req->watch_id : free_id(stream);
+    watcher->id = req->watch_id ? req->watch_id : watch_take_id(stream);
     watcher->start_rev = req->start_revision;
     watcher->compacted = mvcc_compacted(node_mvcc(stream->shard->node));
     watcher->first = watcher->last = WATCH_NO_DELIVERY;
@@ -192,14 +209,8 @@ static void create_watcher(struct watch_stream *stream,
     if (key.len == 0)
         key = bytes_of(zero, 1);
     rpc_load_set_key(stream->call, key);
-    access_guard_identify(&stream->guard);
-    response.cancel_reason = why_not_watched(stream, req, key, end, &access);
-    if (response.cancel_reason != NULL) {
-        response.id = -1;
-        response.canceled = true;
-        watch_response(stream, &response);
+    if (!admit_watcher(stream, req, key, end, &access))
         return;
-    }
     open_reader(shard, &access);
     watcher = new_watcher(stream, req);
     insert_watcher(stream, watcher);
@@ -231,9 +242,10 @@ static void cancel_watcher(struct watch_stream *stream, int64_t id)
     };
 
     /* As in etcd, an unknown id gets no response. */
-    if (watcher == NULL)
+    if (watcher != NULL)
+        watch_free_watcher(watcher);
+    else if (!watch_proxy_forget(stream, id))
         return;
-    free_watcher(watcher);
     watch_response(stream, &response);
 }
 
@@ -268,8 +280,7 @@ static void on_message(struct rpc_call *call, struct bytes message)
         cancel_watcher(stream, req->cancel_request->watch_id);
         break;
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST:
-        stream->progress_rev = mvcc_revision(node_mvcc(stream->shard->node));
-        watch_respond_progress(stream);
+        watch_request_progress(stream);
         break;
     default:
         break; /* requests of newer clients are ignored, as etcd does */
@@ -278,55 +289,10 @@ static void on_message(struct rpc_call *call, struct bytes message)
     arena_close(&arena);
 }
 
-/* ---- withdrawn access ---- */
-
-static struct watch_stream *stream_of_guard(struct access_guard *guard)
-{
-    return container_of(guard, struct watch_stream, guard);
-}
-
-static bool may_watch_all(struct access_guard *guard,
-                          const struct auth_who *who)
-{
-    const struct map *watchers = &stream_of_guard(guard)->watchers;
-
-    for (struct map_node *node = map_each(watchers, NULL); node != NULL;
-         node = map_each(watchers, node)) {
-        const struct watcher *watcher = watcher_of_node(node);
-        struct bytes key;
-        struct bytes end;
-
-        range_link_bounds(&watcher->link, &key, &end);
-        if (watcher->state != WATCHER_DEAD &&
-            !access_guard_may_read(guard, who, key, end))
-            return false;
-    }
-    return true;
-}
-
-static void resume_watching(struct access_guard *guard)
-{
-    struct watch_stream *stream = stream_of_guard(guard);
-
-    /* A progress request waits for the watchers that fell behind meanwhile. */
-    stream->in_gap = !list_is_empty(&stream->behind);
-    watch_pin_progress(stream->pin);
-    watch_schedule(stream->shard);
-    if (stream->progress_rev != 0)
-        watch_respond_progress(stream);
-}
-
-static void end_watching(struct access_guard *guard, int err)
-{
-    rpc_finish(stream_of_guard(guard)->call, err);
-}
-
 /* ---- the stream ---- */
 
 static void open_stream(struct rpc_call *call)
 {
-    static const struct access_guard_kind guarded = {
-        may_watch_all, resume_watching, end_watching};
     struct watch_shard *shard = watch_shard_of(call);
     struct watch_stream *stream = mem_zalloc(sizeof(*stream));
 
@@ -336,10 +302,12 @@ static void open_stream(struct rpc_call *call)
     stream->shard = shard;
     stream->pin = watch_pin_new(node_mvcc(shard->node));
     list_init(&stream->behind);
+    list_init(&stream->held);
     list_init(&stream->unsynced);
+    list_init(&stream->progress_link);
     list_add_first(&shard->streams, &stream->link);
     call->state = stream;
-    access_guard_open(&stream->guard, call, &guarded);
+    watch_open_guard(stream);
     metric_add(shard->metrics.streams, 1);
     call_end_if_leader_lost(call);
 }
@@ -377,6 +345,7 @@ static void free_stream(struct watch_stream *stream)
     struct watch_shard *shard = stream->shard;
 
     list_remove(&stream->link);
+    list_detach(&stream->progress_link);
     if (list_is_empty(&shard->streams)) {
         changes_unfollow(shard->changes, &shard->follower);
         change_lists_clear(shard);
@@ -399,7 +368,7 @@ static void end_stream(struct loop_task *task)
         struct map_node **bucket = &stream->watchers.buckets[stream->emptied++];
 
         while (*bucket != NULL)
-            free_watcher(watcher_of_node(*bucket));
+            watch_free_watcher(watcher_of_node(*bucket));
     }
     if (stream->watchers.n > 0)
         rpc_post(stream->shard->rpc, task);
@@ -412,6 +381,7 @@ static void on_done(struct rpc_call *call)
     struct watch_stream *stream = call->state;
 
     access_guard_close(&stream->guard);
+    watch_proxy_close(stream);
     rpc_hold(call);
     stream->end.run = end_stream;
     end_stream(&stream->end);
