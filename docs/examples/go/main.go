@@ -1,5 +1,5 @@
-// Agent registers a capability in the Chora registry, and prints its view of all
-// capabilities after each change. ../../applications.md explains it.
+// Agent registers a capability in the Chora registry, and prints the keys of each
+// capability that it depends on when they change. ../../applications.md explains it.
 package main
 
 import (
@@ -10,9 +10,9 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -20,13 +20,17 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 )
 
 const (
 	capabilities = "/chora/capabilities/"
-	enabledKey   = "/chora/config/enabled"
 	timeout      = 5 * time.Second
 )
+
+// maxPause limits the pause before a retry, which must leave time to renew the lease.
+var maxPause time.Duration
 
 func main() {
 	folder := flag.String("credentials", "", "folder from chorad app add; the other flags override it")
@@ -36,6 +40,8 @@ func main() {
 	key := flag.String("key", "", "key of the client certificate")
 	user := flag.String("user", "", "user that logs in with $REGISTRY_PASSWORD")
 	ttl := flag.Int64("ttl", 30, "seconds until a dead agent's health key disappears")
+	needs := flag.String("dependencies", "", "namespaces to watch instead of its own, with commas")
+	all := flag.Bool("watch-all", false, "print the whole registry after each change; does not scale")
 	flag.Parse()
 	if flag.NArg() != 1 {
 		log.Fatal("usage: agent [FLAGS] NAMESPACE")
@@ -59,12 +65,18 @@ func main() {
 		log.Fatal("--cert and --key need --cacert")
 	}
 	namespace := flag.Arg(0)
+	dependencies := strings.FieldsFunc(*needs, func(r rune) bool { return r == ',' })
+	maxPause = min(max(time.Duration(*ttl)*time.Second/6, time.Second), timeout)
 
+	// By default, gRPC waits for up to two minutes before it reconnects.
+	reconnect := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 20 * time.Second}
+	reconnect.Backoff.MaxDelay = maxPause
 	config := clientv3.Config{
 		Endpoints:            strings.Split(*endpoints, ","),
 		DialTimeout:          timeout,
 		DialKeepAliveTime:    10 * time.Second,
 		DialKeepAliveTimeout: timeout,
+		DialOptions:          []grpc.DialOption{grpc.WithConnectParams(reconnect)},
 		Username:             *user,
 		Password:             password,
 	}
@@ -83,8 +95,23 @@ func main() {
 	})
 	defer client.Close()
 
-	go stayRegistered(client, namespace, *ttl)
-	retry("watch", func() error { return follow(client) })
+	for _, prefix := range watchedPrefixes(namespace, dependencies, *all) {
+		go retry("watch "+prefix, func() error { return follow(client, prefix) })
+	}
+	stayRegistered(client, namespace, dependencies, *ttl)
+}
+
+func watchedPrefixes(namespace string, dependencies []string, all bool) (prefixes []string) {
+	if all {
+		return []string{capabilities}
+	}
+	if len(dependencies) == 0 {
+		dependencies = []string{namespace}
+	}
+	for _, name := range dependencies {
+		prefixes = append(prefixes, capabilities+name+"/")
+	}
+	return prefixes
 }
 
 func exists(path string) bool {
@@ -103,20 +130,29 @@ func readLine(path string) string {
 // retry repeats a task until it succeeds. A failed write may have been applied, so
 // the task must be safe to run twice.
 func retry(name string, task func() error) {
-	for err := task(); err != nil; err = task() {
-		log.Printf("%s: %v", name, err)
-		time.Sleep(time.Second)
+	for limit := time.Second; ; limit = min(2*limit, maxPause) {
+		start := time.Now()
+		err := task()
+		if err == nil {
+			return
+		}
+		if time.Since(start) > time.Minute { // The task has worked, so this is a new outage.
+			limit = time.Second
+		}
+		pause := rand.N(limit) // Agents that fail together must not retry together.
+		log.Printf("%s: %v; retrying in %.3f s", name, err, pause.Seconds())
+		time.Sleep(pause)
 	}
 }
 
 // stayRegistered keeps its lease through every error, and registers again only when
 // the cluster reports that the lease is gone.
-func stayRegistered(client *clientv3.Client, namespace string, ttl int64) {
+func stayRegistered(client *clientv3.Client, namespace string, dependencies []string, ttl int64) {
 	key := capabilities + namespace + "/health"
 	for {
 		var lease clientv3.LeaseID
 		retry("register", func() (err error) {
-			lease, err = register(client, namespace, ttl)
+			lease, err = register(client, namespace, dependencies, ttl)
 			return err
 		})
 		retry("renew", func() error { return renew(client, key, lease) })
@@ -124,24 +160,18 @@ func stayRegistered(client *clientv3.Client, namespace string, ttl int64) {
 	}
 }
 
-// register publishes the capability, and returns a new lease.
-func register(client *clientv3.Client, namespace string, ttl int64) (clientv3.LeaseID, error) {
-	if err := enable(client, namespace); err != nil {
-		return 0, err
-	}
+// register publishes the capability, and returns a new lease. It writes no key that agents share.
+func register(client *clientv3.Client, namespace string, dependencies []string, ttl int64) (clientv3.LeaseID, error) {
 	prefix := capabilities + namespace + "/"
-	metadata, err := json.Marshal(map[string]string{
-		"dc_identifier": namespace, "dc_title": "Example", "dc_description": "An agent in Go"})
-	if err != nil {
-		return 0, err
-	}
+	metadata := map[string]string{
+		"dc_identifier": namespace, "dc_title": "Example", "dc_description": "An agent in Go"}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	_, err = client.Txn(ctx).Then(
-		clientv3.OpPut(prefix+"metadata", string(metadata)),
+	_, err := client.Txn(ctx).Then(
+		clientv3.OpPut(prefix+"metadata", encode(metadata)),
 		clientv3.OpPut(prefix+"type", `"service"`),
 		clientv3.OpPut(prefix+"version", `"1.0.0"`),
-		clientv3.OpPut(prefix+"dependencies", `[]`),
+		clientv3.OpPut(prefix+"dependencies", encode(dependencies)),
 	).Commit()
 	if err != nil {
 		return 0, err
@@ -186,7 +216,7 @@ func heartbeat(client *clientv3.Client, key string, lease clientv3.LeaseID) erro
 	if len(current.Kvs) > 0 {
 		revision = current.Kvs[0].ModRevision
 	}
-	now := `"` + time.Now().UTC().Format(time.RFC3339) + `"`
+	now := encode(time.Now().UTC().Format(time.RFC3339))
 	result, err := client.Txn(ctx).
 		If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).
 		Then(clientv3.OpPut(key, now, clientv3.WithLease(lease))).Commit()
@@ -196,45 +226,11 @@ func heartbeat(client *clientv3.Client, key string, lease clientv3.LeaseID) erro
 	return err
 }
 
-// enable adds the namespace to a JSON array that all agents update.
-func enable(client *clientv3.Client, namespace string) error {
+// follow lists the prefix, and keeps that view current until the watch fails.
+func follow(client *clientv3.Client, prefix string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	for {
-		current, err := client.Get(ctx, enabledKey)
-		if err != nil {
-			return err
-		}
-		var names []string
-		var revision int64 // A missing key compares as revision 0.
-		if len(current.Kvs) > 0 {
-			revision = current.Kvs[0].ModRevision
-			if err := json.Unmarshal(current.Kvs[0].Value, &names); err != nil {
-				return err
-			}
-		}
-		// This also detects an earlier attempt that failed but was applied.
-		if slices.Contains(names, namespace) {
-			return nil
-		}
-		value, err := json.Marshal(append(names, namespace))
-		if err != nil {
-			return err
-		}
-		result, err := client.Txn(ctx).
-			If(clientv3.Compare(clientv3.ModRevision(enabledKey), "=", revision)).
-			Then(clientv3.OpPut(enabledKey, string(value))).Commit()
-		if err != nil || result.Succeeded {
-			return err
-		}
-	}
-}
-
-// follow lists the capabilities, and keeps that view current until the watch fails.
-func follow(client *clientv3.Client) error {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	listing, err := client.Get(ctx, capabilities, clientv3.WithPrefix())
+	listing, err := client.Get(ctx, prefix, clientv3.WithPrefix())
 	if err != nil {
 		return err
 	}
@@ -242,7 +238,7 @@ func follow(client *clientv3.Client) error {
 	for _, kv := range listing.Kvs {
 		view[string(kv.Key)] = string(kv.Value)
 	}
-	changed(view, listing.Header.Revision)
+	changed(prefix, view, listing.Header.Revision)
 
 	// client.Watch resumes after a reconnect, even if the cluster's data was reset.
 	watching, stop := context.WithCancel(clientv3.WithRequireLeader(context.Background()))
@@ -254,8 +250,8 @@ func follow(client *clientv3.Client) error {
 	// Recv reports why a Send failed.
 	_ = watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
 		CreateRequest: &pb.WatchCreateRequest{
-			Key:           []byte(capabilities),
-			RangeEnd:      []byte(clientv3.GetPrefixRangeEnd(capabilities)),
+			Key:           []byte(prefix),
+			RangeEnd:      []byte(clientv3.GetPrefixRangeEnd(prefix)),
 			StartRevision: listing.Header.Revision + 1,
 		}}})
 	for {
@@ -277,14 +273,21 @@ func follow(client *clientv3.Client) error {
 		}
 		// The header's revision can be ahead of the events that have arrived.
 		if n := len(response.Events); n > 0 {
-			changed(view, response.Events[n-1].Kv.ModRevision)
+			changed(prefix, view, response.Events[n-1].Kv.ModRevision)
 		}
 	}
 }
 
-// changed is the place for the application's own work.
-func changed(view map[string]string, revision int64) {
-	// Strings and numbers always encode.
-	line, _ := json.Marshal(map[string]any{"revision": revision, "keys": view})
-	fmt.Printf("%s\n", line)
+// changed is the place for the application's own work. Each prefix has its own goroutine.
+func changed(prefix string, view map[string]string, revision int64) {
+	line := map[string]any{"revision": revision, "keys": view}
+	if prefix != capabilities {
+		line["prefix"] = prefix
+	}
+	fmt.Println(encode(line))
+}
+
+func encode(value any) string {
+	text, _ := json.Marshal(value) // Strings and numbers always encode.
+	return string(text)
 }

@@ -1,13 +1,15 @@
 #!/usr/bin/python3
-"""Registers a capability in the Chora registry, and prints its view of all
-capabilities after each change. ../../applications.md explains it."""
+"""Registers a capability in the Chora registry, and prints the keys of each
+capability that it depends on when they change. ../../applications.md explains it."""
 import argparse
 import json
 import logging
 import os
+import random
 import re
 import threading
 import time
+import zlib
 from collections import deque
 from collections.abc import Callable
 from datetime import datetime, timezone
@@ -20,7 +22,6 @@ import grpc  # type: ignore[import]
 from etcd3 import Etcd3Client, Lease, etcdrpc
 
 CAPABILITIES = "/chora/capabilities/"
-ENABLED_KEY = "/chora/config/enabled"
 TIMEOUT_SECONDS = 5
 GRPC_OPTIONS = [
     ("grpc.keepalive_time_ms", 10_000),
@@ -54,14 +55,22 @@ def retry(args: argparse.Namespace, endpoints: deque[str], name: str,
 
     A failed write may have been applied, so the task must be safe to run twice.
     """
+    limit = 1.0
     while True:
+        start = time.monotonic()
         try:
             with connect(args, endpoints[0]) as client:
                 return task(client)
         except (grpc.RpcError, etcd3.exceptions.Etcd3Exception, Lost) as error:
-            logging.warning("%s: %s (at %s)", name, describe(error), endpoints[0])
-            endpoints.rotate(-1)
-            time.sleep(1)
+            if time.monotonic() - start > 60:  # The task has worked, so this is a new outage.
+                limit = 1.0
+            pause = random.uniform(0, limit)  # Agents that fail together must not retry together.
+            logging.warning("%s: %s (at %s); retrying in %.3f s",
+                            name, describe(error), endpoints[0], pause)
+        endpoints.rotate(-1)
+        time.sleep(pause)
+        # The longest pause must leave time to renew the lease.
+        limit = min(2 * limit, max(args.ttl / 6, 1), TIMEOUT_SECONDS)
 
 
 def describe(error: Exception) -> str:
@@ -70,37 +79,30 @@ def describe(error: Exception) -> str:
     return str(cause.details() if isinstance(cause, grpc.Call) else error)
 
 
-def stay_registered(args: argparse.Namespace) -> None:
+def stay_registered(args: argparse.Namespace, endpoints: deque[str]) -> None:
     """Keeps its lease through every error, and registers again only when the cluster
     reports that the lease is gone."""
     key = f"{CAPABILITIES}{args.namespace}/health"
-    endpoints = deque(args.endpoints.split(","))
-    try:
-        while True:
-            lease = retry(args, endpoints, "register",
-                          partial(register, namespace=args.namespace, ttl=args.ttl))
-            retry(args, endpoints, "renew", partial(renew, key=key, lease=lease))
-            logging.warning("the lease is gone; registering again")
-    except Exception:
-        logging.exception("register failed")
-        os._exit(1)  # sys.exit() would end only this thread.
+    while True:
+        lease = retry(args, endpoints, "register", partial(register, args=args))
+        retry(args, endpoints, "renew", partial(renew, key=key, lease=lease))
+        logging.warning("the lease is gone; registering again")
 
 
-def register(client: Etcd3Client, namespace: str, ttl: int) -> Lease:
-    """Publishes the capability, and returns a new lease."""
-    enable(client, namespace)
-    prefix = f"{CAPABILITIES}{namespace}/"
+def register(client: Etcd3Client, args: argparse.Namespace) -> Lease:
+    """Publishes the capability, and returns a new lease. It writes no key that agents share."""
+    prefix = f"{CAPABILITIES}{args.namespace}/"
     fields = {
-        "metadata": {"dc_identifier": namespace, "dc_title": "Example",
+        "metadata": {"dc_identifier": args.namespace, "dc_title": "Example",
                      "dc_description": "An agent in Python"},
         "type": "service",
         "version": "1.0.0",
-        "dependencies": [],
+        "dependencies": args.dependencies,
     }
     puts = [client.transactions.put(prefix + name, json.dumps(value))
             for name, value in fields.items()]
     client.transaction(compare=[], success=puts, failure=[])
-    return client.lease(ttl)
+    return client.lease(args.ttl)
 
 
 def renew(client: Etcd3Client, key: str, lease: Lease) -> None:
@@ -125,34 +127,24 @@ def heartbeat(client: Etcd3Client, key: str, lease: Lease) -> None:
         raise Lost("the health key changed during the heartbeat")
 
 
-def enable(client: Etcd3Client, namespace: str) -> None:
-    """Adds the namespace to a JSON array that all agents update."""
-    while True:
-        value, current = client.get(ENABLED_KEY)
-        names = json.loads(value) if current else []
-        revision = current.mod_revision if current else 0  # A missing key compares as 0.
-        # This also detects an earlier attempt that failed but was applied.
-        if namespace in names:
-            return
-        succeeded, _ = client.transaction(
-            compare=[client.transactions.mod(ENABLED_KEY) == revision],
-            success=[client.transactions.put(ENABLED_KEY, json.dumps([*names, namespace]))],
-            failure=[])
-        if succeeded:
-            return
+def stay_current(args: argparse.Namespace, endpoints: deque[str], prefix: str) -> None:
+    try:
+        retry(args, endpoints, f"watch {prefix}", partial(follow, prefix=prefix))
+    except Exception:
+        logging.exception("watch failed")
+        os._exit(1)  # sys.exit() would end only this thread.
 
 
-def follow(client: Etcd3Client) -> None:
-    """Lists the capabilities, and keeps that view current until the watch fails.
+def follow(client: Etcd3Client, prefix: str) -> None:
+    """Lists the prefix, and keeps that view current until the watch fails.
 
     It avoids watch_prefix(), which cannot require a leader or report a refused watch.
     """
-    listing = client.get_prefix_response(CAPABILITIES)
+    listing = client.get_prefix_response(prefix)
     view = {kv.key: kv.value for kv in listing.kvs}
-    changed(view, listing.header.revision)
-    prefix = CAPABILITIES.encode()
+    changed(prefix, view, listing.header.revision)
     request = etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(
-        key=prefix, range_end=etcd3.utils.increment_last_byte(prefix),
+        key=prefix.encode(), range_end=etcd3.utils.increment_last_byte(prefix.encode()),
         start_revision=listing.header.revision + 1))
     metadata = [("hasleader", "true"), *(client.metadata or [])]
     for response in etcdrpc.WatchStub(client.channel).Watch(iter([request]), metadata=metadata):
@@ -167,15 +159,18 @@ def follow(client: Etcd3Client) -> None:
                 view[event.kv.key] = event.kv.value
         # The header's revision can be ahead of the events that have arrived.
         if response.events:
-            changed(view, response.events[-1].kv.mod_revision)
+            changed(prefix, view, response.events[-1].kv.mod_revision)
     raise Lost("the watch was closed")
 
 
-def changed(view: dict[bytes, bytes], revision: int) -> None:
-    """The place for the application's own work."""
+def changed(prefix: str, view: dict[bytes, bytes], revision: int) -> None:
+    """The place for the application's own work. Each prefix has its own thread."""
     keys = {key.decode(errors="replace"): value.decode(errors="replace")
             for key, value in view.items()}
-    print(json.dumps({"revision": revision, "keys": keys}), flush=True)
+    line = {"revision": revision, "keys": keys}
+    if prefix != CAPABILITIES:
+        line["prefix"] = prefix
+    print(json.dumps(line) + "\n", end="", flush=True)  # One write keeps the line whole.
 
 
 def read_credentials(folder: Path) -> dict[str, str]:
@@ -206,6 +201,10 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--user", help="user that logs in with $REGISTRY_PASSWORD")
     parser.add_argument("--ttl", type=int, default=30,
                         help="seconds until a dead agent's health key disappears")
+    parser.add_argument("--dependencies", type=re.compile("[^,]+").findall, default=[],
+                        help="namespaces to watch instead of its own, with commas")
+    parser.add_argument("--watch-all", action="store_true",
+                        help="print the whole registry after each change; does not scale")
     parser.add_argument("namespace")
     parser.set_defaults(password=os.environ.get("REGISTRY_PASSWORD"))
     if folder := parser.parse_args().credentials:
@@ -226,8 +225,13 @@ def parse_arguments() -> argparse.Namespace:
 def main() -> None:
     args = parse_arguments()
     logging.basicConfig(format="%(asctime)s %(message)s")
-    threading.Thread(target=stay_registered, args=[args], daemon=True).start()
-    retry(args, deque(args.endpoints.split(",")), "watch", follow)
+    endpoints = deque(args.endpoints.split(","))
+    endpoints.rotate(-zlib.crc32(args.namespace.encode()))  # Spread a fleet over the members.
+    prefixes = [f"{CAPABILITIES}{name}/" for name in args.dependencies or [args.namespace]]
+    for prefix in [CAPABILITIES] if args.watch_all else prefixes:
+        threading.Thread(target=stay_current, args=[args, endpoints.copy(), prefix],
+                         daemon=True).start()
+    stay_registered(args, endpoints)
 
 
 if __name__ == "__main__":

@@ -73,7 +73,7 @@ func (l *clients) start(config clientv3.Config, agentFlags ...string) {
 	for language, command := range l.programs {
 		// Nothing is inherited, because Python's gRPC would obey proxy variables.
 		l.agents[language] = harness.RunInBackground(l.c.t, "env", slices.Concat([]string{"-i"}, command,
-			agentFlags, []string{"--ttl", fmt.Sprint(harness.ShortTTL), language})...)
+			agentFlags, []string{"--dependencies", "marker", "--ttl", fmt.Sprint(harness.ShortTTL), language})...)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var writer sync.WaitGroup

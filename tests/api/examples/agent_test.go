@@ -3,7 +3,6 @@ package examples
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -18,7 +17,6 @@ import (
 
 const (
 	capabilities = "/chora/capabilities/"
-	enabledKey   = "/chora/config/enabled"
 	password     = "secret"
 )
 
@@ -53,10 +51,33 @@ func TestExamples(t *testing.T) {
 		t.Parallel()
 		testPermanentErrors(t, all)
 	})
-	for language, command := range all {
-		t.Run("compare-and-swap in "+language, func(t *testing.T) {
+	t.Run("growth", func(t *testing.T) {
+		// Large fleets run alone, because they need much memory and would starve the other tests.
+		if !harness.Release() {
 			t.Parallel()
-			testCompareAndSwap(t, command)
+		}
+		for language, command := range all {
+			t.Run(language, func(t *testing.T) { testGrowth(t, command) })
+		}
+	})
+	t.Run("long outage", func(t *testing.T) {
+		harness.ReleaseOnly(t)
+		t.Parallel()
+		testLongOutage(t, all)
+	})
+	t.Run("older agents", func(t *testing.T) {
+		harness.ReleaseOnly(t)
+		t.Parallel()
+		testOlderAgents(t, all)
+	})
+	for language, command := range all {
+		t.Run("dependencies in "+language, func(t *testing.T) {
+			t.Parallel()
+			testDependencies(t, command)
+		})
+		t.Run("pauses in "+language, func(t *testing.T) {
+			t.Parallel()
+			testPauses(t, command)
 		})
 		t.Run("reset in "+language, func(t *testing.T) {
 			t.Parallel()
@@ -97,13 +118,11 @@ func testPermanentErrors(t *testing.T, all programs) {
 	run("python", "--user", "agent").Expect(t, 2, "needs REGISTRY_PASSWORD")
 	run("python", "--endpoints", member.Endpoint+",127.0.0.1").Expect(t, 2, "must be HOST:PORT")
 
-	// Only the background thread reads this key.
-	r := newRegistry(t, member)
-	r.await("a put", func(ctx context.Context) error {
-		_, err := r.admin.Put(ctx, enabledKey, "not JSON")
-		return err
-	})
-	run("python").Expect(t, 1, "JSONDecodeError")
+	run("python", "--ttl", "99999999999999999999").Expect(t, 1, "ValueError")
+
+	// Only the thread of the watch writes to standard output.
+	harness.Run(t, "env", "-i", "sh", "-c", `exec "$0" --endpoints "$1" agent >/dev/full`,
+		all["python"][0], member.Endpoint).Expect(t, 1, "No space left")
 }
 
 // agent is a running example. Its name is also its namespace.
@@ -115,6 +134,7 @@ type agent struct {
 
 // view is one line of an agent's standard output.
 type view struct {
+	Prefix   string // empty with --watch-all
 	Revision int64
 	Keys     map[string]string
 }
@@ -157,7 +177,7 @@ func (a *agent) log() string {
 func (a *agent) watchErrors(text string) int {
 	count := 0
 	for line := range strings.Lines(a.log()) {
-		if strings.Contains(line, " watch: ") && strings.Contains(line, text) {
+		if strings.Contains(line, " watch "+capabilities) && strings.Contains(line, text) {
 			count++
 		}
 	}

@@ -48,7 +48,7 @@ func managedFolder(t *testing.T, host *harness.ManagedHost, name string, flags .
 
 // startWithFolder starts an agent of each language.
 func (r *registry) startWithFolder(all programs, kind, folder string, flags ...string) {
-	flags = append(flags, "--credentials", folder, "--ttl", fmt.Sprint(harness.ShortTTL))
+	flags = append(flags, "--credentials", folder, "--dependencies", "marker", "--ttl", fmt.Sprint(harness.ShortTTL))
 	for language, command := range all {
 		r.agents = append(r.agents, startAgent(r.t, language+"-"+kind, command, flags...))
 	}

@@ -1,6 +1,7 @@
 package examples
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -32,7 +33,8 @@ type registry struct {
 	compactedBelow int64
 }
 
-// testFaults runs each program twice: identified by a certificate, and by a password.
+// testFaults runs each program twice: identified by a certificate while it watches everything,
+// and by a password while it watches one dependency.
 func testFaults(t *testing.T, all programs) {
 	r := &registry{t: t, hosts: harness.StartManaged(t, 3, "--bcrypt-cost=4"),
 		gate: newGate(t), verified: map[*agent]int{}}
@@ -42,17 +44,18 @@ func testFaults(t *testing.T, all programs) {
 	for _, host := range r.hosts {
 		endpoints = append(endpoints, r.gate.forward(host.Address, host.Port(0)))
 	}
-	flags := func(pair string, more ...string) []string {
+	flags := func(name, pair string, more ...string) []string {
 		pair = filepath.Join(certs, pair)
-		return append(more, "--endpoints", strings.Join(endpoints, ","),
+		return append(more, "--endpoints", harness.AgentEndpoints(name, strings.Join(endpoints, ",")),
 			"--ttl", fmt.Sprint(harness.ShortTTL), "--cacert", filepath.Join(certs, "ca.pem"),
 			"--cert", pair+".pem", "--key", pair+".key")
 	}
-	r.put(capabilities + "earlier/type")
+	r.put(capabilities + "marker/earlier")
 	for language, command := range all {
+		byCertificate, byPassword := language+"-certificate", language+"-password"
 		r.agents = append(r.agents,
-			startAgent(t, language+"-certificate", command, flags("agent")...),
-			startAgent(t, language+"-password", command, flags("nameless", "--user", "agent")...))
+			startAgent(t, byCertificate, command, flags(byCertificate, "agent", "--watch-all")...),
+			startAgent(t, byPassword, command, flags(byPassword, "nameless", "--user", "agent", "--dependencies", "marker")...))
 	}
 	for _, step := range []struct {
 		name string
@@ -167,8 +170,8 @@ func (r *registry) awaitLease(a *agent, old clientv3.LeaseID) clientv3.LeaseID {
 // has printed must equal the store at that view's revision.
 func (r *registry) compareViews() {
 	r.t.Helper()
-	r.put(capabilities + "deleted/type")
-	r.delete(capabilities + "deleted/type")
+	r.put(capabilities + "marker/deleted")
+	r.delete(capabilities + "marker/deleted")
 	revision := r.put(capabilities + "marker/type")
 	for _, a := range r.agents {
 		var views []view
@@ -182,7 +185,7 @@ func (r *registry) compareViews() {
 			if v.Revision < r.compactedBelow {
 				continue
 			}
-			if stored := r.keysAt(v.Revision); !maps.Equal(v.Keys, stored) {
+			if stored := r.keysAt(cmp.Or(v.Prefix, capabilities), v.Revision); !maps.Equal(v.Keys, stored) {
 				r.t.Fatalf("at revision %d, %s has\n%v\nbut the store has\n%v", v.Revision, a.name, v.Keys, stored)
 			}
 		}
@@ -190,11 +193,11 @@ func (r *registry) compareViews() {
 	}
 }
 
-func (r *registry) keysAt(revision int64) map[string]string {
+func (r *registry) keysAt(prefix string, revision int64) map[string]string {
 	r.t.Helper()
 	keys := map[string]string{}
 	r.await(fmt.Sprint("the keys at revision ", revision), func(ctx context.Context) error {
-		response, err := r.admin.Get(ctx, capabilities, clientv3.WithPrefix(), clientv3.WithRev(revision))
+		response, err := r.admin.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(revision))
 		if err != nil {
 			return err
 		}
@@ -219,10 +222,6 @@ func (r *registry) awaitRegistration(a *agent) {
 			return kv != nil && json.Valid(kv.Value) && (kv.Lease != 0) == (field == "health")
 		})
 	}
-	r.awaitKey(enabledKey, "to list "+a.name, func(kv *mvccpb.KeyValue) bool {
-		var names []string
-		return json.Unmarshal(kv.GetValue(), &names) == nil && slices.Contains(names, a.name)
-	})
 }
 
 // awaitRenewal waits until the remaining time of one of the agent's leases has grown.
@@ -345,8 +344,8 @@ func (r *registry) compactDuringOutage() {
 	for _, a := range r.agents {
 		r.awaitKey(a.key("health"), "to expire", func(kv *mvccpb.KeyValue) bool { return kv == nil })
 	}
-	r.delete(capabilities + "earlier/type")
-	revision := r.put(capabilities + "missed/type")
+	r.delete(capabilities + "marker/earlier")
+	revision := r.put(capabilities + "marker/missed")
 	r.await("the compaction", func(ctx context.Context) error {
 		_, err := r.admin.Compact(ctx, revision)
 		return ignoring(rpctypes.ErrCompacted, err)

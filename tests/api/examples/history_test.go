@@ -31,7 +31,7 @@ func newRegistry(t *testing.T, member *harness.Server) *registry {
 func (r *registry) awaitCurrentView(a *agent) {
 	r.t.Helper()
 	r.await("the view to equal the store", func(context.Context) error {
-		views, stored := a.views(r.t), r.keysAt(0)
+		views, stored := a.views(r.t), r.keysAt(capabilities, 0)
 		if len(views) == 0 {
 			return errors.New("there is no view")
 		}
@@ -47,7 +47,7 @@ func (r *registry) awaitCurrentView(a *agent) {
 func testReset(t *testing.T, command []string) {
 	member := harness.Start(t, harness.Options{})
 	r := newRegistry(t, member)
-	a := startAgent(t, "agent", command, "--ttl", fmt.Sprint(harness.ShortTTL),
+	a := startAgent(t, "agent", command, "--watch-all", "--ttl", fmt.Sprint(harness.ShortTTL),
 		"--endpoints", r.gate.forward("127.0.0.1", member.Endpoint))
 	r.put(capabilities + "original/type")
 	r.awaitLease(a, 0)
@@ -136,7 +136,7 @@ func testCompactedWatch(t *testing.T, command []string) {
 	go func() { _ = server.Serve(listener) }()
 	defer server.Stop()
 
-	a := startAgent(t, "agent", command, "--endpoints", listener.Addr().String())
+	a := startAgent(t, "agent", command, "--watch-all", "--endpoints", listener.Addr().String())
 	harness.Await(t, "the watch to be canceled", func() bool { return a.watchErrors("has been compacted") > 0 })
 	r.awaitCurrentView(a)
 }

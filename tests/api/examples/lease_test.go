@@ -161,7 +161,7 @@ func testDelayedHeartbeat(t *testing.T, command []string) {
 		_, err := l.admin.Revoke(ctx, l.lease)
 		return ignoring(rpctypes.ErrLeaseNotFound, err)
 	})
-	if _, found := l.keysAt(0)[restarted.key("health")]; !found {
+	if _, found := l.keysAt(capabilities, 0)[restarted.key("health")]; !found {
 		t.Fatal("the health key of a live agent was deleted with the lease of its predecessor")
 	}
 }
@@ -174,5 +174,6 @@ func testSilentFirstEndpoint(t *testing.T, command []string) {
 	harness.Must(t, err)
 	defer silent.Close()
 	r := newRegistry(t, member)
-	r.awaitLease(startAgent(t, "agent", command, "--ttl", "4", "--endpoints", silent.Addr().String()+","+member.Endpoint), 0)
+	endpoints := harness.AgentEndpoints("agent", silent.Addr().String()+","+member.Endpoint)
+	r.awaitLease(startAgent(t, "agent", command, "--ttl", "4", "--endpoints", endpoints), 0)
 }

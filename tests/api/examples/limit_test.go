@@ -53,7 +53,7 @@ func testFaultyWriter(t *testing.T, all programs) {
 	}
 	for language, command := range all {
 		r.agents = append(r.agents, startAgent(t, language, command, "--endpoints", strings.Join(endpoints, ","),
-			"--ttl", fmt.Sprint(2*harness.ShortTTL), "--cacert", filepath.Join(certs, "ca.pem"),
+			"--dependencies", "marker", "--ttl", fmt.Sprint(2*harness.ShortTTL), "--cacert", filepath.Join(certs, "ca.pem"),
 			"--cert", filepath.Join(certs, "agent.pem"), "--key", filepath.Join(certs, "agent.key")))
 	}
 	leases := map[*agent]clientv3.LeaseID{}

@@ -18,20 +18,22 @@ func read(t *testing.T, path string) string {
 }
 
 // TestExcerpts checks that each Go and Python block of the manual consists of consecutive
-// lines of its program, apart from the indentation.
+// lines of an example, apart from the indentation.
 func TestExcerpts(t *testing.T) {
 	t.Parallel()
 	indentation := regexp.MustCompile(`(?m)^[ \t]+`)
 	lines := func(text string) string { return "\n" + indentation.ReplaceAllString(text, "") }
-	sources := map[string]string{"go": "docs/examples/go/main.go", "python": "docs/examples/python/agent.py"}
+	sources := map[string]string{
+		"go":     read(t, "docs/examples/go/main.go") + read(t, "docs/examples/go/worker/main.go"),
+		"python": read(t, "docs/examples/python/agent.py")}
 	const page = "docs/applications.md"
 	blocks := regexp.MustCompile("(?s)```(go|python)\n(.*?)```").FindAllStringSubmatch(read(t, page), -1)
 	if len(blocks) == 0 {
 		t.Errorf("%s has no excerpt", page)
 	}
 	for _, block := range blocks {
-		if source := sources[block[1]]; !strings.Contains(lines(read(t, source)), lines(block[2])) {
-			t.Errorf("%s quotes lines that are not in %s:\n%s", page, source, block[2])
+		if !strings.Contains(lines(sources[block[1]]), lines(block[2])) {
+			t.Errorf("%s quotes lines that are in no %s example:\n%s", page, block[1], block[2])
 		}
 	}
 }

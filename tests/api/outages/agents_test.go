@@ -36,7 +36,8 @@ func (s *side) startAgents(programs map[string][]string) agents {
 		name := fmt.Sprint(language, "-", i)
 		// Nothing is inherited, because Python's gRPC would obey proxy variables.
 		all[name] = harness.RunInBackground(s.t, "env", slices.Concat([]string{"-i"}, programs[language],
-			[]string{"--endpoints", s.allEndpoints(), "--ttl", fmt.Sprint(agentTTL.Seconds()), name})...)
+			[]string{"--endpoints", harness.AgentEndpoints(name, s.allEndpoints()),
+				"--dependencies", "marker", "--ttl", fmt.Sprint(agentTTL.Seconds()), name})...)
 		time.Sleep(min(s.length, heartbeatInterval) / time.Duration(len(languages)))
 	}
 	for name, process := range all {
