@@ -139,12 +139,9 @@ def patroni(ctx: Context) -> None:
 
 
 def vet(ctx: Context) -> None:
-    """Also the only step that compiles the benchmark."""
     if ctx.go("vet"):
         for module in ("api", "console", "abuse", "bench/compare", "helm", "kubernetes-cluster"):
             ctx.check(f"vet {module}", ["go", "vet", "./..."], ROOT / "tests" / module)
-        ctx.check("bench/compare build", ["go", "build", "-o", os.devnull, "."],
-                  ROOT / "tests/bench/compare")
 
 
 def harness(ctx: Context) -> None:

@@ -66,10 +66,20 @@ func newCertificates(dir string) (*certificates, error) {
 			return nil, err
 		}
 	}
+	client, err := loadClientTLS(dir)
+	return &certificates{dir: dir, client: client}, err
+}
+
+// loadClientTLS reads the files that newCertificates has written to dir.
+func loadClientTLS(dir string) (*tls.Config, error) {
+	ca, err := os.ReadFile(filepath.Join(dir, "ca.pem"))
+	if err != nil {
+		return nil, err
+	}
 	roots := x509.NewCertPool()
-	roots.AddCert(ca.Leaf)
-	return &certificates{dir: dir, client: &tls.Config{RootCAs: roots,
-		Certificates: []tls.Certificate{*pair}, NextProtos: []string{"h2"}}}, nil
+	roots.AppendCertsFromPEM(ca)
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
+	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2"}}, err
 }
 
 // flags make a member require certificates from clients and peers.

@@ -176,7 +176,7 @@ func leaderOf(ctx context.Context, s *server) (*server, error) {
 }
 
 func (s *server) leads(ctx context.Context) (bool, error) {
-	c, err := dial(s.addr)
+	c, err := s.dial()
 	if err != nil {
 		return false, err
 	}

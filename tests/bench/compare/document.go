@@ -32,7 +32,7 @@ func (b *bench) forManual(results string, share float64) string {
 	fmt.Fprintf(&t, "- chorad %s (build %s), %s; fdatasync %s; other programs %.0f %%",
 		b.release(), b.commit, b.began.UTC().Format("2006-01-02"), syncTime(b.dir), share*100)
 	if reps := b.repetitions(); reps > 1 {
-		fmt.Fprintf(&t, "; medians of %d repetitions", reps)
+		fmt.Fprintf(&t, "; %s of %d repetitions", b.statistic(), reps)
 	}
 	t.WriteString("\n")
 	kept := 0 // cells of the current table's rows; 0 outside a table

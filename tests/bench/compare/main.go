@@ -34,6 +34,8 @@ type bench struct {
 	began            time.Time
 	scale            scale
 	overload         overloadOptions
+	fleet            fleetOptions
+	fleetRuns        map[string][]fleetRun // by work and program
 
 	puts, ranges, txns   int
 	lonePuts, loneRanges int
@@ -186,7 +188,7 @@ func (b *bench) run(ctx context.Context) (results, map[string]string) {
 				if err != nil {
 					failures[w.name+" "+program] = err.Error()
 					b.say("%s %s FAILED: %v", w.name, program, err)
-					if reps > 1 {
+					if reps > 1 && !isFleet(w) {
 						b.note(program, fmt.Sprint(w.name, rep), fmt.Sprintf("failed in repetition %d of %s", rep+1, w.name))
 					}
 				}
@@ -222,15 +224,23 @@ func (b *bench) repetitions() int {
 	return 1
 }
 
+// statistic names how the tables summarize the repetitions.
+func (b *bench) statistic() string {
+	if b.runsFleet() {
+		return "ranges"
+	}
+	return "medians"
+}
+
 // conditions describes the machine and the run.
 func (b *bench) conditions(share float64) string {
 	var t strings.Builder
 	for _, line := range b.machine() {
 		fmt.Fprintf(&t, "- %s\n", line)
 	}
-	fmt.Fprintf(&t, "- %s; %d repetitions, medians; the load generators run "+
+	fmt.Fprintf(&t, "- %s; %d repetitions, %s; the load generators run "+
 		"on the same cores; other programs took %.0f %% of the CPU time\n",
-		b.began.UTC().Format("2006-01-02"), b.repetitions(), share*100)
+		b.began.UTC().Format("2006-01-02"), b.repetitions(), b.statistic(), share*100)
 	return t.String()
 }
 
@@ -246,6 +256,8 @@ func (b *bench) report(all results, failures map[string]string) string {
 		fmt.Fprintf(&t, "\n%s", b.scale.table(b, all))
 	} else if len(b.works) == 1 && b.works[0].figures != nil {
 		fmt.Fprintf(&t, "\n%s", figureTable(b, b.works[0]))
+	} else if b.runsFleet() {
+		t.WriteString(fleetTables(b))
 	} else if b.section() == "tails" {
 		fmt.Fprintf(&t, "\n%s", tailTable(b, all))
 	} else if strings.HasPrefix(b.section(), "overload") {
@@ -269,6 +281,8 @@ func (b *bench) section() string {
 		return fmt.Sprintf("scale %dx%d", b.scale.keys, b.scale.value)
 	case slices.Equal(b.only, []string{"huge"}) && b.overload.size != 1 && !b.overload.short:
 		return fmt.Sprint("huge ", b.overload.size)
+	case b.runsFleet() && b.fleet.agents != defaultFleetAgents:
+		return fmt.Sprint(strings.Join(b.only, ","), " ", b.fleet.agents)
 	case len(b.only) > 0:
 		return strings.Join(b.only, ",")
 	}
@@ -298,9 +312,10 @@ func write(path, name, report string) error {
 }
 
 func main() {
-	b := &bench{notes: map[string]string{}, cells: map[string]string{}, began: time.Now()}
+	b := &bench{notes: map[string]string{}, cells: map[string]string{},
+		fleetRuns: map[string][]fleetRun{}, began: time.Now()}
 	var only, document, parent, disturb, at string
-	var short, alone bool
+	var short, alone, agentProcess bool
 	var failovers int
 	flag.StringVar(&b.root, "root", ".", "the repository")
 	flag.StringVar(&b.chorad, "chorad", "", "chorad's binary")
@@ -316,7 +331,9 @@ func main() {
 	flag.BoolVar(&alone, "alone", false, "without etcd")
 	flag.StringVar(&disturb, "disturb", "", "only be this disturbance of tails")
 	flag.StringVar(&at, "at", "", "with -disturb: the server's address")
+	flag.BoolVar(&agentProcess, "agent-process", false, "only run agents for the fleet, as its child")
 	b.scale.flags()
+	b.fleet.flags()
 	b.overload.flags()
 	flag.Parse()
 	b.programs = []string{"chorad", "etcd"}
@@ -330,6 +347,14 @@ func main() {
 	if short {
 		b.overload.size /= 5
 		b.overload.short = true
+	}
+	b.fleet.setDefaults(b.overload)
+	if agentProcess {
+		if err := serveAgents(); err != nil {
+			fmt.Fprintln(os.Stderr, "error: agent process:", err)
+			os.Exit(1)
+		}
+		return
 	}
 	if disturb != "" {
 		if err := b.disturbAt(disturb, at); err != nil {
@@ -361,7 +386,8 @@ func main() {
 		b.works, b.reps = []work{b.scale.work()}, 1
 	}
 	for _, w := range b.works {
-		if w.figures != nil && len(b.works) > 1 {
+		if w.figures != nil && len(b.works) > 1 ||
+			isFleet(w) && slices.ContainsFunc(b.works, func(other work) bool { return !isFleet(other) }) {
 			fmt.Fprintf(os.Stderr, "error: %s has its own table; name it alone in --only\n", w.name)
 			os.Exit(1)
 		}
@@ -373,7 +399,13 @@ func (b *bench) main(parent, document string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt,
 		syscall.SIGTERM)
 	defer stop()
+	raiseFiles()
 	err := b.scale.room(parent)
+	if err == nil && b.runsFleet() {
+		checkMemory := func() error { return checkMemoryReserve(b.fleet.reserveMB) }
+		err = cmp.Or(b.fleet.check(fileLimit()), checkMemory())
+		ctx = guard(ctx, checkMemory)
+	}
 	if err == nil && document != "" {
 		_, _, err = aroundSection(document, b.section())
 	}
@@ -389,20 +421,19 @@ func (b *bench) main(parent, document string) int {
 	}
 	defer os.RemoveAll(dir)
 	b.dir = dir
-	raiseFiles()
 	before := busyNow()
 	all, failures := b.run(ctx)
 	share := others(before, busyNow())
 	report := b.report(all, failures)
 	fmt.Print(b.conditions(share), report)
-	if b.baseline != "" {
+	if b.baseline != "" && !b.runsFleet() {
 		fmt.Print("\n", baselineTable(b, all))
 	}
 	for what, reason := range failures {
 		fmt.Fprintf(os.Stderr, "failed: %s: %s\n", what, reason)
 	}
 	if ctx.Err() != nil {
-		fmt.Fprintln(os.Stderr, "stopped")
+		fmt.Fprintln(os.Stderr, "stopped:", context.Cause(ctx))
 		return 1
 	}
 	if document != "" {

@@ -85,17 +85,19 @@ func raiseFiles() {
 	}
 }
 
+// fileLimit returns the limit of open files, which the servers inherit, or 0 if it is unknown.
+func fileLimit() int {
+	var limit syscall.Rlimit
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit)
+	return int(limit.Cur)
+}
+
 // enoughFiles says what is missing for that many connections.
 func enoughFiles(conns int) error {
 	const others = 1000 // of a server
-	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		return err
-	}
-	if need := uint64(conns + others); limit.Cur < need {
+	if need, limit := conns+others, fileLimit(); limit < need {
 		return fmt.Errorf("%d connections need %d open files, and %d are "+
-			"allowed: raise `ulimit -n`, or run this as root", conns, need,
-			limit.Cur)
+			"allowed: raise `ulimit -n`, or run this as root", conns, need, limit)
 	}
 	return nil
 }

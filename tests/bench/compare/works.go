@@ -191,7 +191,7 @@ func works(b *bench) []work {
 	}, slices.Concat(clusterWorks(), loginWorks(), tailWorks(),
 		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube),
 		overloadWorks(b.overload), backupWorks(b.backup), mixedTLSWorks(),
-		degradedWorks(), cloudWorks(), waitingWorks(), []work{
+		degradedWorks(), cloudWorks(), waitingWorks(), fleetWorks(), []work{
 			apiServerWork(b.overload),
 			compactionWork(b.overload),
 			growthWork(b.overload),
