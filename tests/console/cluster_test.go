@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -166,7 +167,7 @@ func clusterLearner(t *testing.T, members []*member) []*member {
 	line := ""
 	u.must(u.tab.Do(`document.querySelector("dialog pre").textContent`, &line))
 	u.click("css:dialog footer button")
-	line = strings.ReplaceAll(strings.ReplaceAll(line, "\\\n", " "), ":2379", fmt.Sprint(":", freePort()))
+	line = regexp.MustCompile(`:2379\b`).ReplaceAllString(strings.ReplaceAll(line, "\\\n", " "), fmt.Sprint(":", freePort()))
 	added := *members[1]
 	added.t, added.console = t, fmt.Sprintf("http://127.0.0.1:%d", freePort())
 	added.arguments = append(strings.Fields(line)[1:], "--data-dir", filepath.Join(members[0].t.TempDir(), "data"), "--listen-console-urls", added.console)

@@ -18,9 +18,9 @@ func startManaged(t *testing.T) *member {
 	dir, chorad := filepath.Join(t.TempDir(), "host"), os.Getenv("CHORAD")
 	m := &member{t: t, console: fmt.Sprint("http://127.0.0.1:", freePort()), web: http.DefaultClient, log: &bytes.Buffer{},
 		program: "sh", arguments: []string{"-c", `set -a; . "$0/chorad.env" && exec "$1"`, dir, chorad}}
-	// The host also uses the ports after --port, so it has an address of its own, and --port is reserved last.
+	// The host also uses the three ports after --port.
 	if output, err := exec.Command(chorad, "cluster", "init", "--dir", dir, "--name", "m1", "--host", "127.2.0.1",
-		"--listen-metrics-urls", fmt.Sprint("http://127.0.0.1:", freePort()), "--port", fmt.Sprint(freePort()),
+		"--listen-metrics-urls", fmt.Sprint("http://127.0.0.1:", freePort()), "--port", fmt.Sprint(freePort(1, 2, 3)),
 		"--listen-console-urls", m.console, "--bcrypt-cost", "4").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}

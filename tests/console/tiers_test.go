@@ -56,9 +56,9 @@ func useTmpfs() (remove func()) {
 	return func() { os.RemoveAll(dir) }
 }
 
-// freePort reserves a port of 127.0.0.1.
-func freePort() int {
-	port, err := loopback.ReservePort()
+// freePort reserves a port of 127.0.0.1, and the ports at these offsets from it.
+func freePort(offsets ...int) int {
+	port, err := loopback.ReservePort(offsets...)
 	if err != nil {
 		panic(err)
 	}
