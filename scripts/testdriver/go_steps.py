@@ -140,7 +140,8 @@ def patroni(ctx: Context) -> None:
 
 def vet(ctx: Context) -> None:
     if ctx.go("vet"):
-        for module in ("api", "console", "abuse", "bench/compare", "helm", "kubernetes-cluster"):
+        for module in ("api", "console", "abuse", "bench/compare", "helm", "kubernetes-cluster",
+                       "loopback"):
             ctx.check(f"vet {module}", ["go", "vet", "./..."], ROOT / "tests" / module)
 
 

@@ -1,4 +1,4 @@
-// Package loopback gives out the ports of 127.0.0.1 to all Go suites and to the benchmark.
+// Package loopback reserves ports of 127.0.0.1 for the servers that tests and benchmarks start.
 //
 // A program that listens on port 0 and closes the socket has reserved nothing: the kernel can give
 // that port to the next listener or to an outgoing connection before the server binds it.
@@ -27,13 +27,19 @@ var (
 	claimed sync.Map
 )
 
-func claim(locks *os.File, port int) bool {
+func claim(locks *os.File, port int) error {
+	if _, taken := claimed.LoadOrStore(port, nil); taken {
+		return fmt.Errorf("this process has already reserved port %d", port)
+	}
 	lock := syscall.Flock_t{Type: syscall.F_WRLCK, Start: int64(port), Len: 1}
-	if _, taken := claimed.LoadOrStore(port, nil); taken || syscall.FcntlFlock(locks.Fd(), syscall.F_SETLK, &lock) != nil {
-		return false
+	if err := syscall.FcntlFlock(locks.Fd(), syscall.F_SETLK, &lock); err != nil {
+		return fmt.Errorf("cannot lock port %d in %s: %w", port, lockPath, err)
 	}
 	listener, err := Listen(fmt.Sprint("127.0.0.1:", port))
-	return err == nil && listener.Close() == nil
+	if err != nil {
+		return err
+	}
+	return listener.Close()
 }
 
 // ReservePort reserves a free port, and the ports at these offsets from it, until the process exits.
@@ -42,18 +48,20 @@ func ReservePort(offsets ...int) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("cannot reserve a port: %w", err)
 	}
-	for range 1000 {
+	const attempts = 1000
+	for range attempts {
 		port := firstPort + rand.IntN(portCount)
-		free := claim(locks, port)
+		err = claim(locks, port)
 		for _, offset := range offsets {
-			free = free && claim(locks, port+offset)
+			if err == nil {
+				err = claim(locks, port+offset)
+			}
 		}
-		if free {
+		if err == nil {
 			return port, nil
 		}
 	}
-	return 0, fmt.Errorf("cannot reserve a port: nearly all from %d to %d are in use; end other test runs",
-		firstPort, firstPort+portCount-1)
+	return 0, fmt.Errorf("cannot reserve a port in %d attempts; the last one failed with: %w", attempts, err)
 }
 
 // ReserveAddress is ReservePort for a caller that needs 127.0.0.1:PORT.

@@ -47,7 +47,7 @@ func TestPortOfAnotherProgramIsSkipped(t *testing.T) {
 	defer listener.Close()
 	locks, err := lockFile()
 	must(t, err)
-	if claim(locks, listener.Addr().(*net.TCPAddr).Port) {
+	if claim(locks, listener.Addr().(*net.TCPAddr).Port) == nil {
 		t.Errorf("%s was reserved although a socket listens on it", listener.Addr())
 	}
 }
