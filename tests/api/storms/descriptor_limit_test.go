@@ -24,14 +24,21 @@ const (
 
 var fewDescriptors = []string{"prlimit", "--nofile=400:400"}
 
-// send opens n connections, and writes the text to each.
+// send opens n connections, and writes the text to each. If the test pauses between the two steps,
+// a full member may evict the silent connection, so another one replaces it.
 func send(t *testing.T, address, text string, n int) (conns []net.Conn) {
 	t.Helper()
-	for range n {
+	const shortestGracePeriod = 200 * time.Millisecond // that of the metrics port
+	for deadline := time.Now().Add(harness.Patience()); len(conns) < n; {
+		began := time.Now()
 		conn, err := net.DialTimeout("tcp", address, harness.Patience())
 		harness.Must(t, err)
 		t.Cleanup(func() { conn.Close() })
 		_, err = conn.Write([]byte(text))
+		if time.Since(began) > shortestGracePeriod/2 && began.Before(deadline) {
+			conn.Close()
+			continue
+		}
 		harness.Must(t, err)
 		conns = append(conns, conn)
 	}

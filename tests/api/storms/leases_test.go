@@ -16,11 +16,11 @@ const (
 	shortTTL    = 2
 )
 
-func grant(t *testing.T, client *clientv3.Client, ttl int64) clientv3.LeaseID {
+func grant(t *testing.T, client *clientv3.Client, ttl int64) *clientv3.LeaseGrantResponse {
 	t.Helper()
 	lease, err := client.Grant(harness.Context(t), ttl)
 	harness.Must(t, err)
-	return lease.ID
+	return lease
 }
 
 func hasExpired(t *testing.T, client *clientv3.Client, lease clientv3.LeaseID) bool {
@@ -32,18 +32,19 @@ func hasExpired(t *testing.T, client *clientv3.Client, lease clientv3.LeaseID) b
 // The agent's only endpoint is a follower, so the leader must learn from it that clients wait.
 func TestLeaseOutlastsTheWaitToConnect(t *testing.T) {
 	t.Parallel()
-	cluster := harness.StartCluster(t, harness.Options{Wrap: fewDescriptors}, "", "", "")
+	cluster := harness.StartCluster(t, harness.Options{Wrap: fewDescriptors, Args: []string{harness.SteadyLeader}}, "", "", "")
 	leader := harness.Leader(t, cluster)
 	follower := cluster.Others(leader)[0]
 	admin := harness.NewClient(t, leader)
 	watchers := fill(t, follower)
 	leader.AwaitLog(t, holdWarning)
 	lease, abandoned := grant(t, admin, shortTTL), grant(t, admin, shortTTL)
-	time.Sleep((shortTTL + 1) * time.Second)
+	// The long election timeout raises the minimum TTL.
+	time.Sleep(time.Duration(lease.TTL+1) * time.Second)
 	closeAll(watchers)
-	_, err := harness.NewClient(t, follower).KeepAliveOnce(harness.Context(t), lease)
+	_, err := harness.NewClient(t, follower).KeepAliveOnce(harness.Context(t), lease.ID)
 	harness.Must(t, err)
-	harness.Await(t, "the expiry of the abandoned lease", func() bool { return hasExpired(t, admin, abandoned) })
+	harness.Await(t, "the expiry of the abandoned lease", func() bool { return hasExpired(t, admin, abandoned.ID) })
 	leader.AwaitLog(t, "leases expire on time again")
 }
 
@@ -120,7 +121,7 @@ func TestFloodCannotKeepALease(t *testing.T) {
 	send(t, s.Endpoint, watchRequest, crowd)
 	s.AwaitLog(t, holdWarning)
 	lease := grant(t, admin, shortTTL)
-	if !harness.Eventually(30*time.Second+harness.Patience(), func() bool { return hasExpired(t, admin, lease) }) {
+	if !harness.Eventually(30*time.Second+harness.Patience(), func() bool { return hasExpired(t, admin, lease.ID) }) {
 		t.Fatal("the lease does not expire while clients wait")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sys/unix"
 )
 
 // TestMain makes the children of the test binary behave as the benchmark.
@@ -126,7 +127,9 @@ func TestPhaseEndsAtItsLimit(t *testing.T) {
 		f.limit = time.Second
 		result, err := f.measure(ctx, fleetPhase{fault: func(f *fleet, _ context.Context) (err error) {
 			for _, m := range f.cluster.members() {
-				err = errors.Join(err, m.cmd.Process.Signal(syscall.SIGSTOP))
+				// Some threads can still serve a heartbeat after kill(2) has returned.
+				err = errors.Join(err, m.cmd.Process.Signal(syscall.SIGSTOP),
+					unix.Waitid(unix.P_PID, m.cmd.Process.Pid, nil, unix.WSTOPPED, nil))
 			}
 			return err
 		}})

@@ -572,6 +572,9 @@ static void test_silent(void **state)
 
 /* ---- a busy pool ---- */
 
+/* It must outlast a pause of the test on a busy machine. */
+#define SHORT_TIMEOUT_MS 3000
+
 /* Each of these jobs occupies a thread until it gets a permit. */
 static struct pool_job *blockers;
 static atomic_uint blocked_n;
@@ -656,12 +659,12 @@ static void test_queued_hello_has_no_timeout(void **state)
     struct fixture *f = *state;
     struct pollfd client = {.events = POLLIN};
 
-    f->port.wait_ms = 1000;
+    f->port.wait_ms = SHORT_TIMEOUT_MS;
     block_pool(f);
     send_hello(f);
     await_queued_jobs(f, 1);
     client.fd = f->client.fd;
-    assert_int_equal(poll(&client, 1, 1200), 0);
+    assert_int_equal(poll(&client, 1, SHORT_TIMEOUT_MS + 200), 0);
     assert_true(shards_handshake_wait_ns(f->shards) > 0);
     release_pool();
     assert_true(client_receive(&f->client));
@@ -718,13 +721,13 @@ static void test_queued_second_hello_has_no_timeout(void **state)
     struct fixture *f = *state;
     struct pollfd client = {.events = POLLIN};
 
-    f->port.wait_ms = 1000;
+    f->port.wait_ms = SHORT_TIMEOUT_MS;
     prepare_second_hello(f);
     block_pool(f);
     client_send(&f->client);
     await_queued_jobs(f, 1);
     client.fd = f->client.fd;
-    assert_int_equal(poll(&client, 1, 2200), 0);
+    assert_int_equal(poll(&client, 1, 2 * SHORT_TIMEOUT_MS + 200), 0);
     release_pool();
     client_shake_hands(&f->client);
     /* The timeout applies again after the reply. */
