@@ -5,6 +5,7 @@
 package loopback
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -27,13 +28,16 @@ var (
 	claimed sync.Map
 )
 
+// claim returns EADDRINUSE if the port is reserved or has a listener.
 func claim(locks *os.File, port int) error {
 	if _, taken := claimed.LoadOrStore(port, nil); taken {
-		return fmt.Errorf("this process has already reserved port %d", port)
+		return syscall.EADDRINUSE
 	}
 	lock := syscall.Flock_t{Type: syscall.F_WRLCK, Start: int64(port), Len: 1}
-	if err := syscall.FcntlFlock(locks.Fd(), syscall.F_SETLK, &lock); err != nil {
-		return fmt.Errorf("cannot lock port %d in %s: %w", port, lockPath, err)
+	if err := syscall.FcntlFlock(locks.Fd(), syscall.F_SETLK, &lock); errors.Is(err, syscall.EAGAIN) {
+		return syscall.EADDRINUSE
+	} else if err != nil {
+		return fmt.Errorf("cannot lock %s: %w", lockPath, err)
 	}
 	listener, err := Listen(fmt.Sprint("127.0.0.1:", port))
 	if err != nil {
@@ -48,10 +52,9 @@ func ReservePort(offsets ...int) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("cannot reserve a port: %w", err)
 	}
-	const attempts = 1000
-	for range attempts {
+	for range 1000 {
 		port := firstPort + rand.IntN(portCount)
-		err = claim(locks, port)
+		err := claim(locks, port)
 		for _, offset := range offsets {
 			if err == nil {
 				err = claim(locks, port+offset)
@@ -59,9 +62,12 @@ func ReservePort(offsets ...int) (int, error) {
 		}
 		if err == nil {
 			return port, nil
+		} else if !errors.Is(err, syscall.EADDRINUSE) {
+			return 0, fmt.Errorf("cannot reserve port %d: %w", port, err)
 		}
 	}
-	return 0, fmt.Errorf("cannot reserve a port in %d attempts; the last one failed with: %w", attempts, err)
+	return 0, fmt.Errorf("cannot reserve a port: nearly all from %d to %d are in use; stop other test runs",
+		firstPort, firstPort+portCount-1)
 }
 
 // ReserveAddress is ReservePort for a caller that needs 127.0.0.1:PORT.

@@ -1,11 +1,13 @@
 package loopback
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -47,7 +49,7 @@ func TestPortOfAnotherProgramIsSkipped(t *testing.T) {
 	defer listener.Close()
 	locks, err := lockFile()
 	must(t, err)
-	if claim(locks, listener.Addr().(*net.TCPAddr).Port) == nil {
-		t.Errorf("%s was reserved although a socket listens on it", listener.Addr())
+	if err := claim(locks, listener.Addr().(*net.TCPAddr).Port); !errors.Is(err, syscall.EADDRINUSE) {
+		t.Errorf("a socket listens on %s, but claim returned %v", listener.Addr(), err)
 	}
 }

@@ -24,11 +24,12 @@ const (
 
 var fewDescriptors = []string{"prlimit", "--nofile=400:400"}
 
-// send opens n connections, and writes the text to each. If the test pauses between the two steps,
-// a full member may evict the silent connection, so another one replaces it.
+// send opens n connections, and writes the text to each. If the test pauses between the dial and
+// the write, a member at its limit may evict the connection. send then opens a new one, for at most
+// harness.Patience().
 func send(t *testing.T, address, text string, n int) (conns []net.Conn) {
 	t.Helper()
-	const shortestGracePeriod = 200 * time.Millisecond // that of the metrics port
+	const shortestGracePeriod = 200 * time.Millisecond // HEALTH_CHECK_GRACE_NS, for the metrics port
 	for deadline := time.Now().Add(harness.Patience()); len(conns) < n; {
 		began := time.Now()
 		conn, err := net.DialTimeout("tcp", address, harness.Patience())

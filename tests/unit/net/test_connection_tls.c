@@ -572,7 +572,7 @@ static void test_silent(void **state)
 
 /* ---- a busy pool ---- */
 
-/* It must outlast a pause of the test on a busy machine. */
+/* This handshake timeout must outlast a pause of the test on a busy machine. */
 #define SHORT_TIMEOUT_MS 3000
 
 /* Each of these jobs occupies a thread until it gets a permit. */
