@@ -340,6 +340,11 @@ static inline struct mvcc_usage mvcc_total_usage(struct mvcc *mvcc)
     return mvcc_usage(mvcc, bytes_of("", 0), bytes_of("", 0));
 }
 
+/* Appends the first key with which the usage of the keys from `from` on reaches `bytes`, which
+ * must be from 1 to INT64_MAX. Returns false if those keys have fewer bytes. */
+bool mvcc_key_at_bytes(struct mvcc *mvcc, struct bytes from, uint64_t bytes,
+                       struct buf *key);
+
 /* Returns a counter that only grows. Apart from the open transaction, the bytes of no range
  * grow by more than it does. Takes no lock. */
 uint64_t mvcc_added_bytes(const struct mvcc *mvcc);

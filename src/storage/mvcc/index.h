@@ -87,6 +87,9 @@ size_t index_count(const struct index *index, struct bytes key,
 /* Returns the usage of such a range. */
 struct mvcc_usage index_usage(const struct index *index, struct bytes key,
                               struct bytes end);
+/* As mvcc_key_at_bytes. */
+bool index_key_at_bytes(const struct index *index, struct bytes from,
+                        uint64_t bytes, struct buf *key);
 
 /* Iterates over keys in order. Valid until a key is inserted or removed. */
 struct index_cursor {

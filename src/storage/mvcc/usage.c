@@ -31,6 +31,17 @@ struct mvcc_usage mvcc_usage(struct mvcc *mvcc, struct bytes key,
     return usage;
 }
 
+bool mvcc_key_at_bytes(struct mvcc *mvcc, struct bytes from, uint64_t bytes,
+                       struct buf *key)
+{
+    bool found;
+
+    pthread_rwlock_rdlock(&mvcc->lock);
+    found = index_key_at_bytes(&mvcc->index, from, bytes, key);
+    pthread_rwlock_unlock(&mvcc->lock);
+    return found;
+}
+
 uint64_t mvcc_added_bytes(const struct mvcc *mvcc)
 {
     return atomic_load(&mvcc->counters.added_bytes);

@@ -46,6 +46,24 @@ static int add_visited(void *sum, struct bytes key, struct mvcc_usage usage)
     return 0;
 }
 
+/* The last key before `to` that has records completes the bytes of the range. */
+static void check_key_at_bytes(struct kv *kv, unsigned from, unsigned to,
+                               uint64_t bytes)
+{
+    struct buf found = {0};
+    char key[32];
+
+    if (bytes == 0)
+        return;
+    while (mvcc_usage_bytes(recounted[to - 1]) == 0)
+        to--;
+    assert_true(mvcc_key_at_bytes(kv->mvcc, key_of(key, from), bytes, &found));
+    assert_int_equal(
+        bytes_cmp(bytes_of(found.data, found.len), key_of(key, to - 1)), 0);
+    assert_false(mvcc_key_at_bytes(kv->mvcc, text("/l"), 1, &found));
+    buf_close(&found);
+}
+
 static void check_ranges(struct kv *kv, struct prng *prng)
 {
     kv_flush(kv);
@@ -53,7 +71,11 @@ static void check_ranges(struct kv *kv, struct prng *prng)
     assert_int_equal(store_load(kv->store, STORE_KEY, recount_record, NULL), 0);
     for (int round = 0; round < 20; round++) {
         unsigned from = round == 0 ? 0 : (unsigned)prng_below(prng, KEYS);
-        unsigned to = round == 0 ? KEYS : (unsigned)prng_below(prng, KEYS);
+        /* Short ranges end in the leaf or the inner node where they begin. */
+        unsigned to = round == 0 ? KEYS
+                      : round % 2 == 0
+                          ? (unsigned)prng_below(prng, KEYS)
+                          : (from + (unsigned)prng_below(prng, 100)) % KEYS;
         char first[32];
         char end[32];
         struct mvcc_range range = {.key = key_of(first, from),
@@ -67,6 +89,7 @@ static void check_ranges(struct kv *kv, struct prng *prng)
         assert_int_equal(
             mvcc_visit_usage(kv->reader, &range, add_visited, &visited), 0);
         assert_usage(visited, want);
+        check_key_at_bytes(kv, from, to, mvcc_usage_bytes(want));
         if (round == 0)
             assert_usage(mvcc_total_usage(kv->mvcc), want);
     }
