@@ -121,9 +121,16 @@ bool admin_names_have(const struct admin_names *names, const char *name);
 /* Returns whether the roles have a limit of exactly that prefix. Pure. */
 bool admin_find_space_limit(const struct admin_names *roles,
                             struct bytes prefix, uint64_t *limit_bytes);
-/* Sets the limit of a prefix, or removes it if `limit_bytes` is NULL. ERR_NOTFOUND: there
- * was none to remove. */
-int admin_set_space_limit(struct admin *admin, struct bytes prefix,
+
+/* A prefix as a whole, or each of its folders. It can have both limits. */
+struct admin_limited {
+    struct bytes prefix;
+    bool is_each_folder;
+};
+
+/* Sets the limit, or removes it if `limit_bytes` is NULL. ERR_NOTFOUND: there was none to
+ * remove. */
+int admin_set_space_limit(struct admin *admin, struct admin_limited target,
                           const uint64_t *limit_bytes, struct errmsg *msg);
 
 /* ---- users ---- */

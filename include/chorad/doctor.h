@@ -219,21 +219,39 @@ struct doctor_users {
 };
 
 #define DOCTOR_LARGEST_MAX 3
-#define DOCTOR_FULL_LIMITS_MAX 10
+#define DOCTOR_LIMITS_MAX 10
 
 struct doctor_prefix {
     struct doctor_text name; /* as a word for a shell */
     double bytes;            /* live and history */
+};
+
+struct doctor_limit {
+    struct doctor_text name; /* the prefix, as a word for a shell */
+    double used_bytes;
     double limit_bytes;
+    bool is_for_each_folder; /* it has no usage of its own */
+    bool is_inherited;       /* from such a limit */
+    bool is_refusing;
+};
+
+/* The worst limits of one kind, worst first. */
+struct doctor_limits {
+    struct doctor_limit items[DOCTOR_LIMITS_MAX];
+    size_t count;
+    bool has_more;
 };
 
 /* What chorad.Space/Usage has reported. It stays empty if no member has that service. */
 struct doctor_space {
     struct doctor_prefix largest[DOCTOR_LARGEST_MAX];
     size_t largest_count;
-    struct doctor_prefix
-        full[DOCTOR_FULL_LIMITS_MAX]; /* set by doctor_add_limit */
-    size_t full_count;
+    double leases;
+    double lease_bytes;
+    double quota_bytes; /* 0: none */
+    /* Set by doctor_add_limit. */
+    struct doctor_limits full;
+    struct doctor_limits too_high;
     bool is_denied; /* the collector's user may not read all keys */
     struct doctor_text error;
 };
@@ -347,9 +365,10 @@ void doctor_add_to_sample(struct doctor_sample *sample, size_t bytes);
 
 /* Whether a finding will name the largest prefixes. Call it after adding the members' facts. */
 bool doctor_is_short_of_space(const struct doctor_cluster *cluster);
-/* Records a limit if its prefix is nearly full, unless there are too many of those. */
-void doctor_add_limit(struct doctor_space *space,
-                      const struct doctor_prefix *limit);
+/* Records a limit if its prefix is nearly full or refuses writes, or if it is too high for the
+ * space's quota. It sets the name. Each member may report the same limit. */
+void doctor_add_limit(struct doctor_space *space, struct bytes prefix,
+                      struct doctor_limit limit);
 
 /* ---- findings ---- */
 

@@ -75,6 +75,7 @@ void lessor_checkpoint(struct lessor *lessor, int64_t id, int64_t remaining_s,
                        bool persist, uint64_t now_ns);
 
 bool lessor_has(const struct lessor *lessor, int64_t id);
+size_t lessor_count(const struct lessor *lessor);
 /* Returns the number of attached keys; 0 for an unknown lease. */
 size_t lessor_key_count(const struct lessor *lessor, int64_t id);
 

@@ -13,10 +13,11 @@
 
 /* The rules that a member enforces although etcd and older releases can store them. */
 #define FEATURE_SPACE_LIMITS "space-limits"
+#define FEATURE_FOLDER_LIMITS "folder-limits"
 #define FEATURE_REVOCATIONS "client-revocations"
 #define MEMBER_STATUS_FEATURES                                                 \
     {                                                                          \
-        FEATURE_SPACE_LIMITS, FEATURE_REVOCATIONS                              \
+        FEATURE_SPACE_LIMITS, FEATURE_REVOCATIONS, FEATURE_FOLDER_LIMITS       \
     }
 
 /* A member's part in --auto-defrag. */

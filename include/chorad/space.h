@@ -10,6 +10,13 @@
  *           In the prefix, "%" and all bytes but printable ASCII are written as %XX. Roles
  *           are replicated and restored, only root can change them, and etcd and every
  *           release can store them.
+ *   folder  A limit whose role ends in ":each", which earlier releases ignore:
+ *   limit
+ *               space-limit:/agents/=1000000:each
+ *
+ *           Every folder directly under its prefix inherits the limit, and so does every key
+ *           there that is in no folder, unless a limit has exactly that folder or key as its
+ *           prefix. The separator is "/", and the prefix ends with it.
  *
  * Invariants
  *   1. A limit decides only whether the receiving member proposes a write. Applying an
@@ -17,7 +24,8 @@
  *   2. A write is admitted only if it fits every limit of its keys, given the writes that
  *      this member has applied. Writes in flight can therefore exceed a limit.
  *   3. The limits are derived from the roles, and the usage from the index. Nothing else
- *      is stored. Of several roles for one prefix, the lowest limit applies. */
+ *      is stored, and the memory does not grow with the number of folders. Of several
+ *      roles of one kind for one prefix, the lowest limit applies. */
 #ifndef CHORAD_SPACE_H
 #define CHORAD_SPACE_H
 
@@ -67,10 +75,12 @@ struct space_remainder {
     /* Free and partly empty pages, the store's own bytes for each record, and the other
      * buckets, such as leases and users. */
     uint64_t overhead_bytes;
+    uint64_t lease_bytes; /* an estimate of the leases' part of the overhead */
     struct store_size size;
 };
 struct space_remainder space_remainder(struct mvcc *mvcc, struct store *store,
-                                       const struct space_folders *folders);
+                                       const struct space_folders *folders,
+                                       size_t leases);
 
 /* ---- limit_role.c: the names of the roles; pure ---- */
 
@@ -78,13 +88,19 @@ struct space_remainder space_remainder(struct mvcc *mvcc, struct store *store,
 
 /* Appends the prefix as it is written in a role's name, without a terminator. */
 void space_escape_prefix(struct buf *out, struct bytes prefix);
-/* Returns the role's name, which may exceed AUTH_NAME_MAX. The caller frees it. */
-char *space_limit_role(struct bytes prefix, uint64_t limit_bytes);
-/* Sets `prefix`, which is never empty, and the limit. ERR_INVALID: the role is no limit. */
-int space_limit_parse_role(struct bytes role, struct buf *prefix,
-                           uint64_t *limit_bytes);
+/* What a role's limit applies to. */
+enum space_scope { SPACE_WHOLE_PREFIX, SPACE_EACH_FOLDER };
 
-/* ---- limits.c: any thread ---- */
+/* Returns whether a role with that scope can have the prefix. */
+bool space_scope_accepts(enum space_scope scope, struct bytes prefix);
+/* Returns the role's name, which may exceed AUTH_NAME_MAX. The caller frees it. */
+char *space_limit_role(struct bytes prefix, enum space_scope scope,
+                       uint64_t limit_bytes);
+/* Sets the results, of which `prefix` is never empty. ERR_INVALID: the role is no limit. */
+int space_limit_parse_role(struct bytes role, struct buf *prefix,
+                           enum space_scope *scope, uint64_t *limit_bytes);
+
+/* ---- limits.c, admit.c and refusal.c: any thread ---- */
 
 struct space_limits;
 
@@ -106,9 +122,16 @@ struct space_put {
 
 /* The state of one limit. */
 struct space_limit {
-    struct bytes prefix;
+    struct bytes prefix; /* or the folder or key that has inherited the limit */
     uint64_t limit_bytes;
     uint64_t used_bytes;
+    size_t
+        inherited_len; /* of the folder limit's prefix; 0: the limit is not inherited */
+    /* Only in a space_limit_list. */
+    uint64_t refusals; /* by this member */
+    /* The limit leaves almost nothing, or too little for a write that this member has refused
+     * in the last ten minutes. */
+    bool is_refusing;
 };
 
 struct space_refusal {
@@ -126,11 +149,34 @@ int space_limits_admit(struct space_limits *limits, struct space_put *puts,
 char *space_limits_report(struct space_limits *limits,
                           const struct space_refusal *refusal);
 
-/* Visits, in the order of their prefixes, the limits that apply to any key with `prefix`.
- * `visit` must not call into this module. */
-void space_limits_visit(struct space_limits *limits, struct bytes prefix,
-                        void (*visit)(void *arg,
-                                      const struct space_limit *limit),
-                        void *arg);
+/* ---- limit_list.c: worker threads ---- */
+
+/* Of the nearly full folders of one folder limit, a list has this many of the fullest. */
+#define SPACE_FULL_FOLDERS_MAX 100
+
+struct space_folder_limit {
+    struct bytes prefix;
+    uint64_t limit_bytes;
+    uint64_t
+        full_folders; /* at 90% or more, including those that are not listed */
+};
+
+/* Both arrays are in the order of their prefixes, which are distinct. */
+struct space_limit_list {
+    struct space_limit *limits;
+    size_t n;
+    struct space_folder_limit *folder_limits;
+    size_t n_folder_limits;
+
+    size_t cap;
+    size_t cap_folder_limits;
+    struct arena arena;
+};
+
+/* Lists the limits that apply to any key with `prefix`. An inherited limit is listed if its
+ * folder is nearly full, refuses writes, or has the whole prefix. The caller closes the list. */
+void space_limits_list(struct space_limits *limits, struct bytes prefix,
+                       struct space_limit_list *list);
+void space_limit_list_close(struct space_limit_list *list);
 
 #endif

@@ -8,8 +8,21 @@ extern const struct command space_usage_command;
 extern const struct command space_limit_command;
 
 struct admin;
-/* Asks for the live and history bytes under a prefix. ERR_UNSUPPORTED: no endpoint reports them. */
-int space_ask_used_bytes(struct admin *admin, struct bytes prefix,
-                         uint64_t *bytes, struct errmsg *msg);
+
+/* What a member reports about one prefix. */
+struct space_summary {
+    uint64_t used_bytes; /* live and history */
+    bool
+        inherits_limit; /* the prefix is a folder that has the limit of "--each" */
+    uint64_t inherited_bytes;
+    uint64_t quota_bytes; /* 0: none */
+};
+
+/* ERR_UNSUPPORTED: no endpoint reports this. */
+int space_ask_summary(struct admin *admin, struct bytes prefix,
+                      struct space_summary *out, struct errmsg *msg);
+
+/* Prints a warning if the quota cannot honour the limit. */
+void space_warn_of_quota(uint64_t limit_bytes, uint64_t quota_bytes);
 
 #endif

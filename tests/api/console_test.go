@@ -179,7 +179,7 @@ func TestConsoleRights(t *testing.T) {
 	c.enableAuth()
 	nobody, alice, root := &console{t: t, url: c.url}, c.as("alice", "a"), c.as("root", "r")
 	for _, endpoint := range []string{"tree", "search", "history", "changes", "times",
-		"permit", "live", "cluster", "space", "samples", "ticket"} {
+		"permit", "live", "cluster", "space", "limits", "samples", "ticket"} {
 		body := object{"key": "/app/a", "from": 1, "watches": []object{{"prefix": ""}}}
 		if status, out := nobody.try(endpoint, body); status != 404 && status != 400 && status != 401 {
 			t.Errorf("%s as nobody: %d %v", endpoint, status, out)

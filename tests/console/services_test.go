@@ -1,9 +1,10 @@
-// These tests check the table view's filter, and its marks for services without a health key.
+// These tests check the table view's filter, and its marks for services without a health key or at their limit.
 
 package console
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -81,4 +82,21 @@ func TestTableHealthNotReadable(t *testing.T) {
 	u.expected = []string{"401 (Unauthorized)", "400 (Bad Request)"}
 	login(u, "alice", "secret")
 	u.seeRows(".item", "a/ service")
+}
+
+func TestTableMarksServiceAtItsLimit(t *testing.T) {
+	m := start(t)
+	registerMany(m, 3, nil)
+	const full = "/chora/capabilities/chora.billing.worker_001/"
+	m.call("/v3/kv/put", object{"key": encode(full + "log"), "value": encode(strings.Repeat("v", 10_400))})
+	u := visit(t, m, "#/table?in=/chora/capabilities/")
+	u.see("0 of 2 services without health")
+	m.call("/v3/auth/role/add", object{"name": "space-limit:/chora/capabilities/=10000:each"})
+	u.seeRows(".item:has(.refusing)", `\S+001/ refusing writes .*`)
+	shoot(u, "")
+	u.click("1 limit refusing writes")
+	u.seeRows("table.limits tbody tr", full+" Refusing writes 11 kB 10 kB", "Each folder under /chora/capabilities/ 10 kB")
+	u.see("1 lease")
+	u.see("The prefix " + full + " uses 11 kB of its limit of 10 kB, and is refusing writes.")
+	shoot(u, "-storage")
 }

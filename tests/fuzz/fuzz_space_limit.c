@@ -8,16 +8,23 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void check_round_trip(const struct limit_entry *entry)
+static void check_round_trip(struct bytes prefix, enum space_scope scope,
+                             uint64_t limit_bytes)
 {
-    char *role = space_limit_role(entry->prefix, entry->limit_bytes);
-    struct buf prefix = {0};
+    struct buf parsed = {0};
+    enum space_scope parsed_scope;
     uint64_t bytes;
+    char *role;
 
-    CHECK(space_limit_parse_role(bytes_of_string(role), &prefix, &bytes) == 0);
-    CHECK(bytes_cmp(bytes_of(prefix.data, prefix.len), entry->prefix) == 0);
-    CHECK(bytes == entry->limit_bytes);
-    buf_close(&prefix);
+    if (limit_bytes == NO_LIMIT)
+        return;
+    role = space_limit_role(prefix, scope, limit_bytes);
+    CHECK(space_limit_parse_role(bytes_of_string(role), &parsed, &parsed_scope,
+                                 &bytes) == 0);
+    CHECK(bytes_cmp(bytes_of(parsed.data, parsed.len), prefix) == 0);
+    CHECK(parsed_scope == scope);
+    CHECK(bytes == limit_bytes);
+    buf_close(&parsed);
     free(role);
 }
 
@@ -52,7 +59,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t i = 0; i < table.n; i++) {
         struct bytes prefix = table.entries[i].prefix;
 
-        check_round_trip(&table.entries[i]);
+        check_round_trip(prefix, SPACE_WHOLE_PREFIX,
+                         table.entries[i].limit_bytes);
+        check_round_trip(prefix, SPACE_EACH_FOLDER,
+                         table.entries[i].folder_limit_bytes);
         check_search(&table, prefix);
         check_search(&table, bytes_of(prefix.data, prefix.len - 1));
         check_search(&table, table.entries[i].end);

@@ -1,4 +1,5 @@
-/* Defines when a store counts as full, and when its history needs a compaction. */
+/* Defines when a store counts as full, when its history needs a compaction, and which limits
+ * its quota can honour. */
 #ifndef CHORAD_BASE_QUOTA_FULL_H
 #define CHORAD_BASE_QUOTA_FULL_H
 
@@ -30,6 +31,13 @@ static inline bool quota_needs_compaction(double quota_bytes,
     /* A compaction that frees under a twentieth of the database is no remedy. */
     return history > in_use_bytes / 20 &&
            history > (quota - (in_use_bytes - history)) / 4;
+}
+
+/* Returns whether a prefix reaches its limit before it fills the quota, of which 0 is none. A
+ * limit counts keys and values, and the store often needs twice their size. */
+static inline bool quota_can_honour(double quota_bytes, double limit_bytes)
+{
+    return quota_bytes <= 0 || limit_bytes <= quota_bytes / 2;
 }
 
 #endif

@@ -33,6 +33,7 @@ static const struct endpoint endpoints[] = {
     {"load", load_run, load_end},
     {"permit", permit_run},
     {"space", space_run, space_end},
+    {"limits", limits_run},
     {"ticket", ticket_run},
     {"live", live_run, live_end, .reply = live_reply},
 };

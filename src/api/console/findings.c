@@ -6,6 +6,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 #include "chorad/doctor.h"
+#include "chorad/space.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -63,6 +64,31 @@ static void add_census_member(struct doctor_cluster *cluster,
     }
 }
 
+static void add_own_limits(struct doctor_space *space, struct node *node)
+{
+    struct space_limit_list list;
+
+    space->quota_bytes = (double)node_status(node).quota_bytes;
+    space_limits_list(node_space_limits(node), bytes_of("", 0), &list);
+    for (size_t i = 0; i < list.n; i++) {
+        const struct space_limit *limit = &list.limits[i];
+
+        doctor_add_limit(
+            space, limit->prefix,
+            (struct doctor_limit){.used_bytes = (double)limit->used_bytes,
+                                  .limit_bytes = (double)limit->limit_bytes,
+                                  .is_inherited = limit->inherited_len > 0,
+                                  .is_refusing = limit->is_refusing});
+    }
+    for (size_t i = 0; i < list.n_folder_limits; i++)
+        doctor_add_limit(
+            space, list.folder_limits[i].prefix,
+            (struct doctor_limit){.limit_bytes =
+                                      (double)list.folder_limits[i].limit_bytes,
+                                  .is_for_each_folder = true});
+    space_limit_list_close(&list);
+}
+
 void census_add_findings(struct job *job, const struct census *census)
 {
     struct auth *auth = job->console->auth;
@@ -80,6 +106,7 @@ void census_add_findings(struct job *job, const struct census *census)
         cluster->nospace_alarm |= census->alarms[i].type == ALARM_NOSPACE;
         cluster->corrupt_alarm |= census->alarms[i].type == ALARM_CORRUPT;
     }
+    add_own_limits(&cluster->space, job->console->config.node);
     json_out_true(job->response, "managed", doctor_is_managed(cluster));
     (void)doctor_diagnose(cluster, json_out_object(job->response, "doctor"));
     free(cluster);

@@ -249,6 +249,9 @@ int member_lead_run(struct job *job);
 void admin_requests_stop(struct console *console);
 int space_run(struct job *job);
 void space_end(struct job *job);
+int limits_run(struct job *job);
+/* Adds "limits" and "folder_limits" to the response. */
+void json_out_limits(struct job *job, struct bytes prefix);
 int permit_run(struct job *job);
 int ticket_run(struct job *job);
 int live_run(struct job *job);

@@ -16,6 +16,7 @@ struct space {
     int64_t rev;      /* as requested; 0: the latest */
     uint64_t end_ns;
     uint64_t keys;
+    size_t leases;
     bool paused;
 };
 
@@ -36,6 +37,15 @@ static int add_key_to_space(void *arg, struct bytes key,
     return MVCC_ENOUGH;
 }
 
+/* Runs on the main loop. */
+static void count_leases(struct job *job)
+{
+    struct space *space = job->state;
+
+    space->leases = lessor_count(node_lessor(job->console->config.node));
+    job_resume(job);
+}
+
 static int begin_space(struct job *job)
 {
     static const struct ask_limits budget = {1, BUDGET_MAX_MS, BUDGET_UNSET_MS};
@@ -51,6 +61,7 @@ static int begin_space(struct job *job)
     space->end_ns = clock_mono_ns() +
                     (uint64_t)ask_number(job, "budget_ms", budget) * NS_PER_MS;
     space->span = span_of_prefix(&job->arena, space->folders.prefix);
+    job->on_loop = count_leases;
     return job->err;
 }
 
@@ -59,24 +70,6 @@ static void json_out_usage(struct json_object *row, struct mvcc_usage usage)
     json_out_int(row, "keys", (int64_t)usage.keys);
     json_out_int(row, "bytes", (int64_t)usage.live_bytes);
     json_out_int(row, "past_bytes", (int64_t)usage.history_bytes);
-}
-
-struct limit_list {
-    const struct job *job;
-    struct json_object *list;
-};
-
-static void json_out_limit(void *arg, const struct space_limit *limit)
-{
-    const struct limit_list *limits = arg;
-    struct json_object *row;
-
-    if (!view_has(limits->job, limit->prefix))
-        return;
-    row = json_out_item(limits->list);
-    json_out_bytes(row, "k", "k64", limit->prefix);
-    json_out_int(row, "limit_bytes", (int64_t)limit->limit_bytes);
-    json_out_int(row, "used_bytes", (int64_t)limit->used_bytes);
 }
 
 static void json_out_folders(struct json_object *response,
@@ -100,11 +93,11 @@ static void json_out_space(struct job *job, struct space *space)
 {
     struct node *node = job->console->config.node;
     struct json_object *response = job->response;
-    struct limit_list limits = {.job = job};
     struct space_remainder rest;
 
     space_folders_end(&space->folders);
-    rest = space_remainder(node_mvcc(node), node_store(node), &space->folders);
+    rest = space_remainder(node_mvcc(node), node_store(node), &space->folders,
+                           space->leases);
     json_out_int(response, "rev", job->rev);
     json_out_int(response, "db_size", (int64_t)rest.size.total);
     json_out_int(response, "db_in_use", (int64_t)rest.size.in_use);
@@ -119,20 +112,19 @@ static void json_out_space(struct job *job, struct space *space)
     } else if (view_has_all(job)) {
         json_out_usage(json_out_object(response, "outside"), rest.outside);
         json_out_int(response, "overhead_bytes", (int64_t)rest.overhead_bytes);
+        json_out_int(response, "leases", (int64_t)space->leases);
+        json_out_int(response, "lease_bytes", (int64_t)rest.lease_bytes);
     }
-    limits.list = json_out_list(response, "limits");
-    space_limits_visit(node_space_limits(node), space->folders.prefix,
-                       json_out_limit, &limits);
+    json_out_limits(job, space->folders.prefix);
 }
 
 int space_run(struct job *job)
 {
-    struct space *space;
-    int err = job->state == NULL ? begin_space(job) : 0;
+    struct space *space = job->state;
+    int err;
 
-    if (err < 0)
-        return err;
-    space = job->state;
+    if (space == NULL)
+        return begin_space(job);
     space->paused = false;
     err = view_usage(job, space->span, space->rev, add_key_to_space, job);
     if (err < 0)

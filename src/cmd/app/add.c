@@ -5,6 +5,7 @@
 #include "chorad/base/size.h"
 #include "chorad/codec.h"
 #include "chorad/member_status.h"
+#include "cmd/space.h"
 
 #include <string.h>
 
@@ -98,9 +99,11 @@ static int limit_prefixes(struct app_session *s, uint64_t *limit_bytes)
     int err = flags_read_limit(options->limit, limit_bytes, &s->msg);
 
     for (size_t i = 0; i < prefixes->count && err == 0; i++)
-        err =
-            admin_set_space_limit(s->admin, bytes_of_string(prefixes->items[i]),
-                                  limit_bytes, &s->msg);
+        err = admin_set_space_limit(
+            s->admin,
+            (struct admin_limited){.prefix =
+                                       bytes_of_string(prefixes->items[i])},
+            limit_bytes, &s->msg);
     return err;
 }
 
@@ -158,6 +161,19 @@ static int add_credentials(struct issuer *is)
                                           &is->folder.certificate, &s->msg);
 }
 
+static void check_limit_effect(struct app_session *s, uint64_t limit_bytes)
+{
+    const struct app_add_options *options = s->options;
+    struct space_summary summary;
+
+    if (space_ask_summary(s->admin, bytes_of_string(options->prefixes.items[0]),
+                          &summary, NULL) == 0)
+        space_warn_of_quota(limit_bytes, summary.quota_bytes);
+    if (tool_check_enforcement(s->admin, FEATURE_SPACE_LIMITS, "the limit") !=
+        EXIT_OK)
+        s->is_incomplete = true;
+}
+
 static int add_application(struct app_session *s)
 {
     const struct app_add_options *options = s->options;
@@ -205,10 +221,8 @@ static int add_application(struct app_session *s)
                     "access. To enable "
                     "it, run \"chorad cluster enable-auth --user root\".");
     (void)fflush(stdout);
-    if (options->limit != NULL &&
-        tool_check_enforcement(s->admin, FEATURE_SPACE_LIMITS, "the limit") !=
-            EXIT_OK)
-        s->is_incomplete = true;
+    if (options->limit != NULL)
+        check_limit_effect(s, limit_bytes);
     return 0;
 }
 

@@ -58,6 +58,7 @@ static int read_listed_range(struct listing *listing,
                              struct listed_range *range)
 {
     struct app_session *s = listing->s;
+    struct space_summary summary = {0};
     int err = 0;
 
     *range = (struct listed_range){.key = codec_bytes(permission->key),
@@ -69,8 +70,12 @@ static int read_listed_range(struct listing *listing,
     range->has_limit =
         admin_find_space_limit(&s->roles, range->key, &range->limit_bytes);
     if (!listing->lacks_usage)
-        err = space_ask_used_bytes(s->admin, range->key, &range->used_bytes,
-                                   &s->msg);
+        err = space_ask_summary(s->admin, range->key, &summary, &s->msg);
+    range->used_bytes = summary.used_bytes;
+    if (summary.inherits_limit) {
+        range->has_limit = true;
+        range->limit_bytes = summary.inherited_bytes;
+    }
     listing->lacks_usage |= err == ERR_UNSUPPORTED;
     range->has_usage = !listing->lacks_usage;
     return err == ERR_UNSUPPORTED ? 0 : err;

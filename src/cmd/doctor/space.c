@@ -1,7 +1,8 @@
-/* Asks a member which prefixes take the most space, and which are near their limits. */
+/* Asks one member what takes the most space, and each member which prefixes are at their limits. */
 #include "probe.h"
 
 #include "chorad/base/quote.h"
+#include "chorad/codec.h"
 #include "chorad_space.pb-c.h"
 
 #include <stdlib.h>
@@ -71,27 +72,46 @@ static const Chorad__UsageResponse *open_largest(
     return usage;
 }
 
-static void add_space(struct doctor_space *space,
-                      const Chorad__UsageResponse *all,
-                      const Chorad__UsageResponse *largest)
+static void add_largest_parts(struct doctor_space *space,
+                              const Chorad__UsageResponse *usage)
 {
-    for (size_t i = 0; i < largest->n_rows && i < DOCTOR_LARGEST_MAX; i++)
-        space->largest[space->largest_count++] = (struct doctor_prefix){
-            .name = prefix_text(largest->rows[i]->prefix),
-            .bytes = bytes_of_row(largest->rows[i])};
-    for (size_t i = 0; i < all->n_limits; i++)
-        doctor_add_limit(space, &(struct doctor_prefix){
-                                    prefix_text(all->limits[i]->prefix),
-                                    (double)all->limits[i]->used_bytes,
-                                    (double)all->limits[i]->limit_bytes});
+    space->leases = (double)usage->leases;
+    space->lease_bytes = (double)usage->lease_bytes;
+    for (size_t i = 0; i < usage->n_rows && i < DOCTOR_LARGEST_MAX; i++)
+        space->largest[space->largest_count++] =
+            (struct doctor_prefix){.name = prefix_text(usage->rows[i]->prefix),
+                                   .bytes = bytes_of_row(usage->rows[i])};
 }
 
-/* etcd and older releases do not have the service, so each member is tried. */
+static void add_reported_limits(struct doctor_space *space,
+                                const Chorad__UsageResponse *usage)
+{
+    for (size_t i = 0; i < usage->n_limits; i++) {
+        const Chorad__SpaceLimit *limit = usage->limits[i];
+
+        doctor_add_limit(
+            space, codec_bytes(limit->prefix),
+            (struct doctor_limit){.used_bytes = (double)limit->used_bytes,
+                                  .limit_bytes = (double)limit->limit_bytes,
+                                  .is_inherited = limit->inherited,
+                                  .is_refusing = limit->refusing});
+    }
+    for (size_t i = 0; i < usage->n_folder_limits; i++)
+        doctor_add_limit(
+            space, codec_bytes(usage->folder_limits[i]->prefix),
+            (struct doctor_limit){
+                .limit_bytes = (double)usage->folder_limits[i]->limit_bytes,
+                .is_for_each_folder = true});
+}
+
+/* etcd and older releases do not have the service. A member knows only the writes that it has
+ * refused itself, so all are asked. */
 void probe_space(struct collector *c)
 {
     struct doctor_space *space = &c->cluster->space;
     uint32_t rows =
         doctor_is_short_of_space(c->cluster) ? DOCTOR_LARGEST_MAX : 0;
+    bool is_first = true;
 
     for (struct probe *p = c->probes; p < c->probes + c->probe_count; p++) {
         const Chorad__UsageResponse *all;
@@ -100,15 +120,21 @@ void probe_space(struct collector *c)
         if (p->member == NULL || p->status->leader == 0 ||
             p->status->islearner || p->member->runs_etcd)
             continue;
-        err = ask_largest(c, p, (ProtobufCBinaryData){0}, rows, &all);
+        err = ask_largest(c, p, (ProtobufCBinaryData){0}, is_first ? rows : 0,
+                          &all);
         if (err == ERR_UNSUPPORTED)
             continue;
         if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
             space->is_denied = true;
         else if (err < 0)
             space->error = doctor_text_of(p->msg.text);
-        else
-            add_space(space, all, open_largest(c, p, all));
-        return;
+        if (err < 0)
+            return;
+        if (is_first) {
+            space->quota_bytes = (double)all->quota_bytes;
+            add_largest_parts(space, open_largest(c, p, all));
+        }
+        is_first = false;
+        add_reported_limits(space, all);
     }
 }

@@ -1,34 +1,34 @@
 /* Implements "chorad space limit", which sets or removes the limit of a prefix. */
 #include "internal.h"
 
+#include "chorad/base/quota_full.h"
 #include "chorad/base/quote.h"
 #include "chorad/base/size.h"
 #include "chorad/member_status.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 struct limit_options {
+    bool each;
     struct connection_options connection;
 };
 
-struct limit_change {
-    struct bytes prefix;
-    char *shown; /* the prefix, as a word for a shell */
-    bool removes;
-    uint64_t limit_bytes;
-};
-
-static int read_limit_change(char *const args[], struct limit_change *change,
-                             struct errmsg *msg)
+static int read_limit_change(char *const args[], bool is_each_folder,
+                             struct limit_change *change, struct errmsg *msg)
 {
+    const struct bytes prefix = bytes_of_string(args[0]);
     const char *size = args[1];
     struct errmsg why = {""};
 
-    change->prefix = bytes_of_string(args[0]);
+    change->target = (struct admin_limited){prefix, is_each_folder};
     change->removes = strcmp(size, "none") == 0;
-    if (change->prefix.len == 0)
+    /* Without the slash, all keys would be in one folder, and so share one limit. */
+    if (is_each_folder && !space_scope_accepts(SPACE_EACH_FOLDER, prefix))
+        return err_set(msg, ERR_INVALID,
+                       "--each limits the folders under a prefix that ends "
+                       "with a slash; add the slash to the prefix");
+    if (prefix.len == 0)
         return err_set(msg, ERR_INVALID,
                        "the prefix is empty; to limit all keys, set "
                        "--quota-backend-bytes");
@@ -39,27 +39,36 @@ static int read_limit_change(char *const args[], struct limit_change *change,
                    why.text);
 }
 
-/* Prints the usage only if the endpoint reports it. */
-static void print_new_limit(struct admin *admin,
-                            const struct limit_change *change)
+void space_warn_of_quota(uint64_t limit_bytes, uint64_t quota_bytes)
 {
-    char *limit = size_text(change->limit_bytes);
-    uint64_t bytes;
+    char *quota;
 
-    (void)printf("The limit of %s is %s (%" PRIu64 " bytes).", change->shown,
-                 limit, change->limit_bytes);
-    if (space_ask_used_bytes(admin, change->prefix, &bytes, NULL) == 0) {
-        char *used = size_text(bytes);
+    if (quota_can_honour((double)quota_bytes, (double)limit_bytes))
+        return;
+    quota = size_text(quota_bytes);
+    (void)fprintf(stderr,
+                  "Warning: the limit is more than half of the %s quota, so "
+                  "writes can fill the database before they reach the limit. "
+                  "Lower the limit, or raise the quota.\n",
+                  quota);
+    free(quota);
+}
 
-        (void)printf(" It uses %s%s.", used,
-                     bytes >= change->limit_bytes
-                         ? ", so puts there are refused until it uses less"
-                         : "");
-        free(used);
-    }
-    (void)putchar('\n');
+static void print_limit_change(struct admin *admin,
+                               const struct limit_change *change,
+                               bool had_limit)
+{
+    Chorad__UsageResponse *usage;
+    struct buf out = {0};
+
+    if (space_ask_usage(admin, change->target.prefix, "", 0, &usage, NULL) < 0)
+        usage = NULL;
+    space_describe_change(&out, change, had_limit, usage);
+    (void)fwrite(out.data, 1, out.len, stdout);
     (void)fflush(stdout);
-    free(limit);
+    buf_close(&out);
+    if (usage != NULL && !change->removes)
+        space_warn_of_quota(change->limit_bytes, usage->quota_bytes);
 }
 
 static int change_limit(struct admin *admin, const struct limit_change *change)
@@ -69,12 +78,10 @@ static int change_limit(struct admin *admin, const struct limit_change *change)
 
     if (err == 0)
         err = admin_set_space_limit(
-            admin, change->prefix,
+            admin, change->target,
             change->removes ? NULL : &change->limit_bytes, &msg);
     if (change->removes && (err == 0 || err == ERR_NOTFOUND)) {
-        (void)printf(err == 0 ? "The limit of %s is removed.\n"
-                              : "The prefix %s has no limit of its own.\n",
-                     change->shown);
+        print_limit_change(admin, change, err == 0);
         return EXIT_OK;
     }
     if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
@@ -84,8 +91,12 @@ static int change_limit(struct admin *admin, const struct limit_change *change)
         (void)err_wrap(&msg, err, "cannot change the limit");
         return tool_fail(&msg);
     }
-    print_new_limit(admin, change);
-    return tool_check_enforcement(admin, FEATURE_SPACE_LIMITS, "the limit");
+    print_limit_change(admin, change, false);
+    return tool_check_enforcement(admin,
+                                  change->target.is_each_folder
+                                      ? FEATURE_FOLDER_LIMITS
+                                      : FEATURE_SPACE_LIMITS,
+                                  "the limit");
 }
 
 static int space_limit_run(const struct invocation *call)
@@ -96,13 +107,13 @@ static int space_limit_run(const struct invocation *call)
     struct errmsg msg = {""};
     int code;
 
-    if (read_limit_change(call->args, &change, &msg) < 0)
+    if (read_limit_change(call->args, options->each, &change, &msg) < 0)
         return tool_misuse(msg.text);
     code = tool_connection_find(&connection, &options->connection);
     if (code == EXIT_OK) {
         struct admin *admin = tool_connection_admin(&connection);
 
-        change.shown = quote_shell_text(change.prefix);
+        change.shown = quote_shell_text(change.target.prefix);
         code = change_limit(admin, &change);
         free(change.shown);
         admin_close(admin);
@@ -113,6 +124,9 @@ static int space_limit_run(const struct invocation *call)
 }
 
 static const struct flag space_limit_flags[] = {
+    {"each", FLAG_IN(limit_options, each), NULL, NULL,
+     "Give each folder under the prefix this limit, also those that appear "
+     "later."},
     OWN_MEMBER_FLAG(limit_options, connection),
     CONNECTION_FLAGS(limit_options, connection),
     FLAGS_END,
@@ -121,8 +135,11 @@ static const struct flag space_limit_flags[] = {
 static const char space_limit_help[] =
     "The size is a number of bytes, or has a unit, as in 100MB or 8GiB.\n"
     "A put that does not fit is refused, until a compaction frees space or\n"
-    "the limit is raised. Reads, deletes and other prefixes continue. With\n"
-    "authentication, the user needs the root role. Exit status: 0 success,\n"
+    "the limit is raised. Reads, deletes and other prefixes continue.\n"
+    "With --each, the prefix ends with a slash. A folder's own limit replaces\n"
+    "that of --each, and a key directly under the prefix counts as a folder.\n"
+    "With authentication, the user needs the root role. Exit status: 0 "
+    "success,\n"
     "1 failure, 3 the limit is set, but some member may not enforce it.";
 
 const struct command space_limit_command = {

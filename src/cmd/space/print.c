@@ -19,6 +19,8 @@ static struct mvcc_usage usage_of_message(const Chorad__Usage *usage)
 
 /* Names come last, so that a long or wide one shifts no column. */
 #define COLUMN_WIDTH 9
+#define REFUSING_NAMES_MAX 5
+#define THREE_COLUMNS (3 * (COLUMN_WIDTH + 1) + 1)
 
 static void put_size_column(struct buf *out, uint64_t bytes)
 {
@@ -47,6 +49,18 @@ static void put_usage_row(struct buf *out, const Chorad__Usage *message,
     mvcc_usage_add(sum, usage);
 }
 
+static void put_overhead_rows(struct buf *out,
+                              const Chorad__UsageResponse *usage)
+{
+    if (usage->leases > 0) {
+        put_size_column(out, usage->lease_bytes);
+        buf_printf(out, "%*s(%" PRIu64 " lease%s)\n", THREE_COLUMNS, "",
+                   usage->leases, usage->leases == 1 ? "" : "s");
+    }
+    put_size_column(out, usage->overhead_bytes - usage->lease_bytes);
+    buf_printf(out, "%*s(overhead)\n", THREE_COLUMNS, "");
+}
+
 static void put_folder_table(struct buf *out, struct bytes prefix,
                              const Chorad__UsageResponse *usage)
 {
@@ -66,8 +80,7 @@ static void put_folder_table(struct buf *out, struct bytes prefix,
         put_usage_row(out, usage->outside, &sum);
         buf_printf(out, "(other prefixes)\n");
     }
-    put_size_column(out, usage->overhead_bytes);
-    buf_printf(out, "%*s(overhead)\n", 3 * (COLUMN_WIDTH + 1) + 1, "");
+    put_overhead_rows(out, usage);
     put_usage_columns(out, usage->db_size, sum);
     buf_printf(out, "(database)\n");
 }
@@ -104,17 +117,31 @@ static int compare_fullest_first(const void *a, const void *b)
     int order =
         (used_share(x) < used_share(y)) - (used_share(x) > used_share(y));
 
+    if (x->refusing != y->refusing)
+        return x->refusing ? -1 : 1;
     return order != 0
                ? order
                : bytes_cmp(codec_bytes(x->prefix), codec_bytes(y->prefix));
 }
 
+static void put_folder_limit_row(struct buf *out,
+                                 const Chorad__FolderLimit *limit)
+{
+    put_size_column(out, limit->limit_bytes);
+    buf_printf(out, "%*s(each folder under ", 2 * (COLUMN_WIDTH + 1) + 1, "");
+    quote_shell_word(out, codec_bytes(limit->prefix));
+    buf_printf(out, "; %" PRIu64 " at 90%% or more)\n", limit->full_folders);
+}
+
 static void put_limit_table(struct buf *out, Chorad__UsageResponse *usage,
                             size_t limits_max)
 {
-    qsort((void *)usage->limits, usage->n_limits, sizeof(void *),
-          compare_fullest_first);
+    if (usage->n_limits > 1)
+        qsort((void *)usage->limits, usage->n_limits, sizeof(void *),
+              compare_fullest_first);
     buf_printf(out, "\n    LIMIT      USED     SHARE  PREFIX\n");
+    for (size_t i = 0; i < usage->n_folder_limits; i++)
+        put_folder_limit_row(out, usage->folder_limits[i]);
     for (size_t i = 0; i < usage->n_limits && i < limits_max; i++) {
         const Chorad__SpaceLimit *limit = usage->limits[i];
 
@@ -125,8 +152,26 @@ static void put_limit_table(struct buf *out, Chorad__UsageResponse *usage,
         buf_printf(out, "\n");
     }
     if (usage->n_limits > limits_max)
-        buf_printf(out, "%*s(%zu less full)\n", 3 * (COLUMN_WIDTH + 1) + 1, "",
+        buf_printf(out, "%*s(%zu less full)\n", THREE_COLUMNS, "",
                    usage->n_limits - limits_max);
+}
+
+/* The limits are sorted, so those that refuse writes come first. */
+static void put_refusal_summary(struct buf *out,
+                                const Chorad__UsageResponse *usage)
+{
+    size_t n = 0;
+
+    for (; n < usage->n_limits && usage->limits[n]->refusing; n++) {
+        if (n >= REFUSING_NAMES_MAX)
+            continue;
+        buf_printf(out, n == 0 ? "\nWrites are being refused under " : ", ");
+        quote_shell_word(out, codec_bytes(usage->limits[n]->prefix));
+    }
+    if (n > REFUSING_NAMES_MAX)
+        buf_printf(out, " and others");
+    if (n > 0)
+        buf_printf(out, ".\n");
 }
 
 void space_print_table(struct buf *out, struct bytes prefix,
@@ -134,8 +179,9 @@ void space_print_table(struct buf *out, struct bytes prefix,
 {
     put_folder_table(out, prefix, usage);
     put_quota_summary(out, usage);
-    if (usage->n_limits > 0)
+    if (usage->n_limits + usage->n_folder_limits > 0)
         put_limit_table(out, usage, limits_max);
+    put_refusal_summary(out, usage);
 }
 
 /* ---- JSON ---- */
@@ -160,6 +206,19 @@ static void write_limit_list(struct json_writer *w,
         json_write_key(w, "prefix", "prefix64", codec_bytes(limit->prefix));
         json_write_u64(w, "limit_bytes", limit->limit_bytes);
         json_write_u64(w, "used_bytes", limit->used_bytes);
+        json_write_bool(w, "inherited", limit->inherited);
+        json_write_bool(w, "refusing", limit->refusing);
+        json_end_object(w);
+    }
+    json_end_array(w);
+    json_begin_array(w, "folder_limits");
+    for (size_t i = 0; i < usage->n_folder_limits; i++) {
+        const Chorad__FolderLimit *limit = usage->folder_limits[i];
+
+        json_begin_object(w, NULL);
+        json_write_key(w, "prefix", "prefix64", codec_bytes(limit->prefix));
+        json_write_u64(w, "limit_bytes", limit->limit_bytes);
+        json_write_u64(w, "full_folders", limit->full_folders);
         json_end_object(w);
     }
     json_end_array(w);
@@ -186,6 +245,8 @@ void space_print_json(struct buf *out, struct bytes prefix,
     json_begin_object(&w, "outside");
     end_usage_object(&w, usage->outside);
     json_write_u64(&w, "overhead_bytes", usage->overhead_bytes);
+    json_write_u64(&w, "leases", usage->leases);
+    json_write_u64(&w, "lease_bytes", usage->lease_bytes);
     json_write_u64(&w, "db_size", usage->db_size);
     json_write_u64(&w, "db_size_in_use", usage->db_size_in_use);
     json_write_u64(&w, "quota_bytes", usage->quota_bytes);

@@ -1,6 +1,8 @@
 /* Implements "chorad space", which prints the largest folders under a prefix. */
 #include "internal.h"
 
+#include "chorad/codec.h"
+
 #include <string.h>
 
 struct usage_options {
@@ -15,13 +17,13 @@ static bool is_complete(const Chorad__UsageResponse *usage)
     for (size_t i = 0; i < usage->n_rows; i++)
         if (usage->rows[i]->usage == NULL)
             return false;
-    return usage->smaller != NULL && usage->outside != NULL;
+    return usage->smaller != NULL && usage->outside != NULL &&
+           usage->lease_bytes <= usage->overhead_bytes;
 }
 
-/* The response belongs to `admin`. */
-static int space_ask_usage(struct admin *admin, struct bytes prefix,
-                           const char *separator, uint32_t max_rows,
-                           Chorad__UsageResponse **out, struct errmsg *msg)
+int space_ask_usage(struct admin *admin, struct bytes prefix,
+                    const char *separator, uint32_t max_rows,
+                    Chorad__UsageResponse **out, struct errmsg *msg)
 {
     Chorad__UsageRequest request = CHORAD__USAGE_REQUEST__INIT;
     ProtobufCMessage *response = NULL;
@@ -54,15 +56,27 @@ static int space_ask_usage(struct admin *admin, struct bytes prefix,
     return err;
 }
 
-int space_ask_used_bytes(struct admin *admin, struct bytes prefix,
-                         uint64_t *bytes, struct errmsg *msg)
+int space_ask_summary(struct admin *admin, struct bytes prefix,
+                      struct space_summary *out, struct errmsg *msg)
 {
     Chorad__UsageResponse *usage;
     int err = space_ask_usage(admin, prefix, "", 0, &usage, msg);
 
-    if (err == 0)
-        *bytes = usage->smaller->live_bytes + usage->smaller->history_bytes;
-    return err;
+    if (err < 0)
+        return err;
+    *out = (struct space_summary){.used_bytes = usage->smaller->live_bytes +
+                                                usage->smaller->history_bytes,
+                                  .quota_bytes = usage->quota_bytes};
+    for (size_t i = 0; i < usage->n_limits; i++) {
+        const Chorad__SpaceLimit *limit = usage->limits[i];
+
+        if (limit->inherited &&
+            bytes_cmp(codec_bytes(limit->prefix), prefix) == 0) {
+            out->inherits_limit = true;
+            out->inherited_bytes = limit->limit_bytes;
+        }
+    }
+    return 0;
 }
 
 static int print_usage(const struct tool_connection *connection,
@@ -129,8 +143,12 @@ static const struct flag space_usage_flags[] = {
 static const char space_usage_help[] =
     "Lists the folders under the prefix, largest first, and the limits that\n"
     "apply there. LIVE is the current keys and values. HISTORY is the older\n"
-    "revisions and the deleted keys, which a compaction removes. With\n"
-    "authentication, the user must be allowed to read the whole prefix.";
+    "revisions and the deleted keys, which a compaction removes. Of the "
+    "folders\n"
+    "with a limit from --each, the limits list only those that are nearly "
+    "full\n"
+    "or refuse writes. With authentication, the user must be allowed to read\n"
+    "the whole prefix.";
 
 const struct command space_usage_command = {
     .name = "space",

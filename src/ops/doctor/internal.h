@@ -381,9 +381,13 @@ bool member_compacts_itself(struct diagnosis *d,
 
 /* prefix_rules.c */
 void rule_compaction(struct diagnosis *d);
+/* Returns sentences that start with a space and name the largest prefixes, and the leases if they
+ * take much of the member's database, or "". `member` may be NULL. */
+const char *database_parts_sentence(struct diagnosis *d,
+                                    const struct doctor_member *member);
+
+/* limit_rules.c */
 void rule_space_limits(struct diagnosis *d);
-/* Returns a sentence that starts with a space and names the largest prefixes, or "". */
-const char *prefixes_sentence(struct diagnosis *d);
 
 /* migration_rule.c */
 void rule_migration(struct diagnosis *d);

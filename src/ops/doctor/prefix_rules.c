@@ -1,11 +1,13 @@
-/* Implements the rules for history that is never compacted, and for the limits of prefixes. */
+/* Names what fills the database, and implements the rule for history that is never compacted. */
 #include "internal.h"
 
 #include "chorad/base/quota_full.h"
 
 #include <math.h>
 
-#define LIMIT_WARNING 0.9
+/* A finding omits the leases below this share of the database, and a prefix below this share of
+ * the leases. */
+#define NEGLIGIBLE_SHARE 0.1
 
 static bool piles_up_history(const struct doctor_member *member)
 {
@@ -27,19 +29,35 @@ bool doctor_is_short_of_space(const struct doctor_cluster *cluster)
     return cluster->nospace_alarm;
 }
 
-const char *prefixes_sentence(struct diagnosis *d)
+static const char *largest_prefixes_sentence(struct diagnosis *d)
 {
     const struct doctor_space *space = &d->cluster->space;
     size_t n = space->largest_count;
-    const char *text =
-        n > 1 ? " The largest prefixes are" : " The largest prefix is";
+    const char *text;
 
+    while (n > 0 &&
+           space->largest[n - 1].bytes < NEGLIGIBLE_SHARE * space->lease_bytes)
+        n--;
+    text = n > 1 ? " The largest prefixes are" : " The largest prefix is";
     for (size_t i = 0; i < n; i++)
         text = diagnosis_format(d, "%s%s %s (%s)", text,
                                 i == 0 ? "" : (i + 1 < n ? "," : " and"),
                                 space->largest[i].name.text,
                                 diagnosis_size(d, space->largest[i].bytes));
     return n > 0 ? diagnosis_format(d, "%s.", text) : "";
+}
+
+const char *database_parts_sentence(struct diagnosis *d,
+                                    const struct doctor_member *member)
+{
+    const struct doctor_space *space = &d->cluster->space;
+
+    if (member == NULL || !(space->lease_bytes >
+                            NEGLIGIBLE_SHARE * member->facts[DOCTOR_DB_SIZE]))
+        return largest_prefixes_sentence(d);
+    return diagnosis_format(
+        d, " The %.0f leases take about %s.%s", space->leases,
+        diagnosis_size(d, space->lease_bytes), largest_prefixes_sentence(d));
 }
 
 /* All members have the same history, so there is one finding. Near the quota, rule_quota
@@ -73,7 +91,7 @@ void rule_compaction(struct diagnosis *d)
                    "of live keys, and grows with every write.%s",
                    diagnosis_size(d, found->facts[DOCTOR_HISTORY_BYTES]),
                    diagnosis_size(d, found->facts[DOCTOR_LIVE_BYTES]),
-                   prefixes_sentence(d)),
+                   database_parts_sentence(d, found)),
                member_compacts_itself(d, found)
                    ? "The quota may be reached before the first automatic "
                      "compaction. Shorten --auto-compaction-retention or raise "
@@ -82,40 +100,4 @@ void rule_compaction(struct diagnosis *d)
                      "--auto-compaction-retention on every member, for example "
                      "to 1h.",
                NULL});
-}
-
-void doctor_add_limit(struct doctor_space *space,
-                      const struct doctor_prefix *limit)
-{
-    if (limit->bytes >= LIMIT_WARNING * limit->limit_bytes &&
-        space->full_count < DOCTOR_FULL_LIMITS_MAX)
-        space->full[space->full_count++] = *limit;
-}
-
-void rule_space_limits(struct diagnosis *d)
-{
-    const struct doctor_space *space = &d->cluster->space;
-
-    if (space->is_denied)
-        diagnosis_skip(d, "the user may not read all keys");
-    if (space->error.text[0] != '\0')
-        diagnosis_fail(d, space->error.text);
-    for (size_t i = 0; i < space->full_count; i++)
-        diagnosis_report(
-            d, (struct finding){
-                   DOCTOR_WARNING,
-                   diagnosis_format(
-                       d,
-                       "The prefix %s uses %s of its limit of %s. Puts that "
-                       "do not fit are refused.",
-                       space->full[i].name.text,
-                       diagnosis_size(d, space->full[i].bytes),
-                       diagnosis_size(d, space->full[i].limit_bytes)),
-                   diagnosis_format(
-                       d,
-                       "Run \"chorad space %s\" to see what fills it. Then "
-                       "delete keys and compact the history, or raise the "
-                       "limit with \"chorad space limit\".",
-                       space->full[i].name.text),
-                   NULL});
 }

@@ -6,6 +6,7 @@
 #define QUOTA_WARNING 0.8
 #define QUOTA_CRITICAL 0.95
 #define HISTORY_MIN_SHARE 0.05 /* of the quota */
+#define LEASES_MAIN_SHARE 0.5  /* of the size in use */
 #define FRAGMENTATION_MIN_BYTES 100e6
 #define DISK_FREE_WARNING 0.05
 
@@ -90,6 +91,24 @@ double space_raised_quota(const struct diagnosis *d, const double *facts)
     return raised;
 }
 
+/* Adds a remedy that only the operator can carry out, and a command that raises the quota instead. */
+static struct finding with_raised_quota(struct diagnosis *d,
+                                        struct finding finding,
+                                        const double *facts, const char *remedy)
+{
+    const char *quota =
+        diagnosis_format(d, "%.0f", space_raised_quota(d, facts));
+
+    finding.remedy =
+        diagnosis_format(d,
+                         "%s, or set --quota-backend-bytes=%s on "
+                         "every member. Then run the doctor again.",
+                         remedy, quota);
+    return remedy_change_settings(
+        d, finding, set_where(d, member_exists),
+        remedy_add_setting(d, "", "quota-backend-bytes", quota));
+}
+
 /* Adds the remedy for a database near its quota. All members store the same
  * data, so the remedy covers them all. The compaction command is followed by
  * ";" and not "&&", because it fails if that revision is already compacted. */
@@ -103,8 +122,6 @@ static struct finding with_quota_remedy(struct diagnosis *d,
     const char *defrag = alarm && !d->cluster->corrupt_alarm
                              ? "etcdctl defrag && etcdctl alarm disarm"
                              : "etcdctl defrag";
-    const char *quota =
-        diagnosis_format(d, "%.0f", space_raised_quota(d, facts));
     bool compacts_itself = member_compacts_itself(d, member);
 
     if (facts[DOCTOR_QUOTA] <= 0 ||
@@ -117,6 +134,12 @@ static struct finding with_quota_remedy(struct diagnosis *d,
     }
     if (facts[DOCTOR_DB_IN_USE] < QUOTA_WARNING * facts[DOCTOR_QUOTA]) {
         finding.remedy = "Defragment the members to return their free pages.";
+    } else if (d->cluster->space.lease_bytes >
+               LEASES_MAIN_SHARE * facts[DOCTOR_DB_IN_USE]) {
+        return with_raised_quota(
+            d, finding, facts,
+            "Stop the client that grants the leases. Revoke them or let them "
+            "expire, and defragment");
     } else if (has_history(facts) && (alarm || !compacts_itself)) {
         finding.remedy = diagnosis_format(
             d,
@@ -127,15 +150,8 @@ static struct finding with_quota_remedy(struct diagnosis *d,
         defrag = diagnosis_format(d, "etcdctl compaction --physical %.0f; %s",
                                   facts[DOCTOR_REVISION], defrag);
     } else {
-        finding.remedy =
-            diagnosis_format(d,
-                             "Delete keys and compact the history, or set "
-                             "--quota-backend-bytes=%s on "
-                             "every member. Then run the doctor again.",
-                             quota);
-        return remedy_change_settings(
-            d, finding, all,
-            remedy_add_setting(d, "", "quota-backend-bytes", quota));
+        return with_raised_quota(d, finding, facts,
+                                 "Delete keys and compact the history");
     }
     return with_defrag(d, finding, member, all, remedy_etcdctl(d, all, defrag));
 }
@@ -186,8 +202,8 @@ void rule_nospace_alarm(struct diagnosis *d)
         finding.problem = diagnosis_format(
             d, "%s The database of %s %s.", finding.problem,
             diagnosis_name(d, fullest), describe_fullness(d, fullest));
-    finding.problem =
-        diagnosis_format(d, "%s%s", finding.problem, prefixes_sentence(d));
+    finding.problem = diagnosis_format(d, "%s%s", finding.problem,
+                                       database_parts_sentence(d, fullest));
     if (d->cluster->members_unknown)
         diagnosis_fail(d, "the alarm list is not available");
     if (!d->cluster->nospace_alarm)
@@ -225,7 +241,7 @@ void rule_quota(struct diagnosis *d)
                 ? " Writes can stop at any time, at the latest when the last "
                   "etcd member leaves."
                 : "",
-            prefixes_sentence(d))};
+            database_parts_sentence(d, fullest))};
     finding = with_quota_remedy(d, finding, fullest);
     while ((d->member = set_take(d, &near)) != NULL)
         diagnosis_report(d, finding);

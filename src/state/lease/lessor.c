@@ -236,6 +236,11 @@ void lessor_checkpoint(struct lessor *lessor, int64_t id, int64_t remaining_s,
         checkpoint_schedule(lessor, lease, now_ns);
 }
 
+size_t lessor_count(const struct lessor *lessor)
+{
+    return lessor->leases.n;
+}
+
 bool lessor_has(const struct lessor *lessor, int64_t id)
 {
     return lease_find(lessor, id) != NULL;

@@ -7,6 +7,9 @@
 #include <inttypes.h>
 #include <string.h>
 
+/* To earlier releases, this makes the number invalid, and so the role an ordinary one. */
+#define EACH_SUFFIX ":each"
+
 void space_escape_prefix(struct buf *out, struct bytes prefix)
 {
     for (size_t i = 0; i < prefix.len; i++) {
@@ -19,13 +22,21 @@ void space_escape_prefix(struct buf *out, struct bytes prefix)
     }
 }
 
-char *space_limit_role(struct bytes prefix, uint64_t limit_bytes)
+bool space_scope_accepts(enum space_scope scope, struct bytes prefix)
+{
+    return prefix.len > 0 &&
+           (scope == SPACE_WHOLE_PREFIX || prefix.data[prefix.len - 1] == '/');
+}
+
+char *space_limit_role(struct bytes prefix, enum space_scope scope,
+                       uint64_t limit_bytes)
 {
     struct buf name = {0};
 
     buf_printf(&name, SPACE_LIMIT_ROLE_PREFIX);
     space_escape_prefix(&name, prefix);
-    buf_printf(&name, "=%" PRIu64, limit_bytes);
+    buf_printf(&name, "=%" PRIu64 "%s", limit_bytes,
+               scope == SPACE_EACH_FOLDER ? EACH_SUFFIX : "");
     buf_append(&name, "", 1);
     return (char *)name.data;
 }
@@ -48,11 +59,23 @@ static int unescape_prefix(struct bytes text, struct buf *prefix)
         }
         buf_append(prefix, &byte, 1);
     }
-    return prefix->len > 0 ? 0 : ERR_INVALID;
+    return 0;
+}
+
+/* Removes the suffix that gives the scope. */
+static enum space_scope take_scope(struct bytes *role)
+{
+    const size_t len = strlen(EACH_SUFFIX);
+
+    if (role->len < len ||
+        memcmp(role->data + role->len - len, EACH_SUFFIX, len) != 0)
+        return SPACE_WHOLE_PREFIX;
+    role->len -= len;
+    return SPACE_EACH_FOLDER;
 }
 
 int space_limit_parse_role(struct bytes role, struct buf *prefix,
-                           uint64_t *limit_bytes)
+                           enum space_scope *scope, uint64_t *limit_bytes)
 {
     const struct bytes start = bytes_of_string(SPACE_LIMIT_ROLE_PREFIX);
     const uint8_t *equals = bytes_has_prefix(role, start)
@@ -63,8 +86,12 @@ int space_limit_parse_role(struct bytes role, struct buf *prefix,
     if (equals == NULL)
         return ERR_INVALID;
     at = (size_t)(equals - role.data);
-    if (!decimal_parse(bytes_of(equals + 1, role.len - at - 1), limit_bytes))
+    *scope = take_scope(&role);
+    if (!decimal_parse(bytes_of(equals + 1, role.len - at - 1), limit_bytes) ||
+        unescape_prefix(bytes_of(role.data + start.len, at - start.len),
+                        prefix) < 0)
         return ERR_INVALID;
-    return unescape_prefix(bytes_of(role.data + start.len, at - start.len),
-                           prefix);
+    return space_scope_accepts(*scope, bytes_of(prefix->data, prefix->len))
+               ? 0
+               : ERR_INVALID;
 }

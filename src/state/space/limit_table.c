@@ -5,28 +5,31 @@
 
 #include <stdlib.h>
 
-/* Copies the buffer's bytes to the arena, with a terminator, and empties the buffer. */
+/* Copies the buffer's bytes to the arena, and empties the buffer. */
 static struct bytes keep_bytes(struct arena *arena, struct buf *buf)
 {
     size_t len = buf->len;
 
-    buf_append(buf, "", 1);
     buf->len = 0;
-    return bytes_of(arena_dup(arena, buf->data, len + 1), len);
+    return bytes_of(arena_dup(arena, buf->data, len), len);
 }
 
 void limit_table_add_role(void *arg, struct bytes role)
 {
     struct limit_table *table = arg;
-    struct limit_entry entry = {0};
     struct buf text = {0};
+    enum space_scope scope;
+    uint64_t bytes;
 
-    if (space_limit_parse_role(role, &text, &entry.limit_bytes) == 0) {
+    if (space_limit_parse_role(role, &text, &scope, &bytes) == 0) {
+        struct limit_entry entry = {
+            .limit_bytes = scope == SPACE_WHOLE_PREFIX ? bytes : NO_LIMIT,
+            .folder_limit_bytes =
+                scope == SPACE_EACH_FOLDER ? bytes : NO_LIMIT};
+
         entry.prefix = keep_bytes(&table->arena, &text);
         key_prefix_end(&text, entry.prefix);
         entry.end = keep_bytes(&table->arena, &text);
-        space_escape_prefix(&text, entry.prefix);
-        entry.label = (const char *)keep_bytes(&table->arena, &text).data;
         table->entries =
             mem_grow(table->entries, &table->cap, table->n + 1, sizeof(entry));
         table->entries[table->n++] = entry;
@@ -36,18 +39,21 @@ void limit_table_add_role(void *arg, struct bytes role)
 
 static int compare_limit_entries(const void *a, const void *b)
 {
-    const struct limit_entry *x = a;
-    const struct limit_entry *y = b;
-    int order = bytes_cmp(x->prefix, y->prefix);
+    return bytes_cmp(((const struct limit_entry *)a)->prefix,
+                     ((const struct limit_entry *)b)->prefix);
+}
 
-    if (order != 0)
-        return order;
-    return (x->limit_bytes > y->limit_bytes) -
-           (x->limit_bytes < y->limit_bytes);
+static void keep_lower_limits(struct limit_entry *entry,
+                              const struct limit_entry *other)
+{
+    if (entry->limit_bytes > other->limit_bytes)
+        entry->limit_bytes = other->limit_bytes;
+    if (entry->folder_limit_bytes > other->folder_limit_bytes)
+        entry->folder_limit_bytes = other->folder_limit_bytes;
 }
 
 /* `entry` is the last one that does not sort after the key. Every prefix of the key that has
- * a limit is also a prefix of that entry's. */
+ * an entry is also a prefix of that entry's. */
 static struct limit_entry *nearest_ancestor(struct limit_entry *entry,
                                             struct bytes key)
 {
@@ -68,14 +74,15 @@ void limit_table_finish(struct limit_table *table,
     table->n = 0;
     for (size_t i = 0; i < all; i++) {
         struct limit_entry entry = table->entries[i];
-        const struct limit_entry *before = limit_table_find(old, entry.prefix);
+        const struct limit_entry *before = limit_table_get(old, entry.prefix);
 
-        /* The lowest limit of a prefix comes first. */
-        if (last != NULL && bytes_cmp(last->prefix, entry.prefix) == 0)
+        if (last != NULL && bytes_cmp(last->prefix, entry.prefix) == 0) {
+            keep_lower_limits(last, &entry);
             continue;
+        }
         entry.parent = nearest_ancestor(last, entry.prefix);
-        if (before != NULL && before->prefix.len == entry.prefix.len)
-            entry.refusals = atomic_load(&before->refusals);
+        if (before != NULL)
+            entry.refusals = before->refusals;
         last = &table->entries[table->n++];
         *last = entry;
     }
@@ -102,4 +109,25 @@ struct limit_entry *limit_table_find(const struct limit_table *table,
             hi = mid;
     }
     return lo > 0 ? nearest_ancestor(&table->entries[lo - 1], key) : NULL;
+}
+
+struct limit_entry *limit_table_get(const struct limit_table *table,
+                                    struct bytes prefix)
+{
+    struct limit_entry *entry = limit_table_find(table, prefix);
+
+    return entry != NULL && entry->prefix.len == prefix.len ? entry : NULL;
+}
+
+uint64_t limit_table_inherited(const struct limit_table *table,
+                               struct limited_folder folder)
+{
+    const struct limit_entry *entry = limit_table_find(table, folder.name);
+
+    if (entry != NULL && entry->prefix.len == folder.name.len &&
+        entry->prefix.len > folder.prefix_len && entry->limit_bytes != NO_LIMIT)
+        return NO_LIMIT;
+    while (entry != NULL && entry->prefix.len != folder.prefix_len)
+        entry = entry->parent;
+    return entry != NULL ? entry->folder_limit_bytes : NO_LIMIT;
 }

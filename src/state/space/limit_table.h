@@ -2,18 +2,28 @@
 #ifndef CHORAD_SPACE_LIMIT_TABLE_H
 #define CHORAD_SPACE_LIMIT_TABLE_H
 
-#include "chorad/space.h"
+#include "limited_folder.h"
 
+#define NO_LIMIT UINT64_MAX
+
+/* The writes that this member has refused at one limit. */
+struct refusal_record {
+    _Atomic uint64_t count;
+    _Atomic uint64_t last_bytes;
+    _Atomic uint64_t last_ns;
+};
+
+/* The limits of one prefix. At most one of the two is NO_LIMIT. */
 struct limit_entry {
     struct bytes prefix;
-    struct bytes end;  /* of its range, as in a request */
-    const char *label; /* the escaped prefix */
+    struct bytes end; /* of its range, as in a request */
     uint64_t limit_bytes;
+    uint64_t folder_limit_bytes;
     struct limit_entry
-        *parent; /* the limit of the longest shorter prefix, or NULL */
+        *parent; /* the entry of the longest shorter prefix, or NULL */
     /* The limit has room until mvcc_added_bytes reaches this. Any thread may set it. */
     _Atomic uint64_t fits_until;
-    _Atomic uint64_t refusals;
+    struct refusal_record refusals; /* at `limit_bytes` */
 };
 
 /* Zeroed memory is an empty table. */
@@ -26,14 +36,20 @@ struct limit_table {
 
 /* Ignores a role that is no limit. A callback for auth_roles_with_prefix. */
 void limit_table_add_role(void *table, struct bytes role);
-/* Call it after the last role. Takes the counts of refusals over from `old`. */
+/* Call it after the last role. Takes the records of refusals over from `old`. */
 void limit_table_finish(struct limit_table *table,
                         const struct limit_table *old);
 void limit_table_close(struct limit_table *table);
 
-/* Returns the limit with the longest prefix that the key has, or NULL. The key's other
- * limits are its ancestors. */
+/* Returns the entry with the longest prefix that the key has, or NULL. The key's other
+ * entries are its ancestors. */
 struct limit_entry *limit_table_find(const struct limit_table *table,
                                      struct bytes key);
+/* Returns the entry of exactly that prefix, or NULL. */
+struct limit_entry *limit_table_get(const struct limit_table *table,
+                                    struct bytes prefix);
+/* Returns the limit that the folder inherits, or NO_LIMIT. */
+uint64_t limit_table_inherited(const struct limit_table *table,
+                               struct limited_folder folder);
 
 #endif

@@ -3,8 +3,12 @@
 
 #include "chorad/base/key_prefix.h"
 
+/* A lease's record has about 35 bytes in LMDB, in pages that are a little more than half full. */
+#define LEASE_STORED_BYTES 60
+
 struct space_remainder space_remainder(struct mvcc *mvcc, struct store *store,
-                                       const struct space_folders *folders)
+                                       const struct space_folders *folders,
+                                       size_t leases)
 {
     struct space_remainder rest = {0};
     uint64_t record_bytes;
@@ -28,5 +32,8 @@ struct space_remainder space_remainder(struct mvcc *mvcc, struct store *store,
     /* A compaction and a defragmentation may have run since the keys were added up. */
     if (rest.size.total > record_bytes)
         rest.overhead_bytes = rest.size.total - record_bytes;
+    rest.lease_bytes = (uint64_t)leases * LEASE_STORED_BYTES;
+    if (rest.lease_bytes > rest.overhead_bytes)
+        rest.lease_bytes = rest.overhead_bytes;
     return rest;
 }

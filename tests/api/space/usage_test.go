@@ -3,6 +3,7 @@ package space
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -105,4 +106,26 @@ func TestDoctorNamesWhatFillsTheDatabase(t *testing.T) {
 	s.Etcdctl("del", "/chora/config/0").Expect(t, 0, "^1\n")
 	chorad(t, s, "undo", "--prefix", "/chora/config/", "--to-revision", "21", "--yes").Expect(t, 1,
 		`(?s)database space exceeded.*Do not compact yet.* Raise the quota`)
+}
+
+func TestLeasesFillTheDatabase(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Args: []string{"--quota-backend-bytes=200000"}})
+	client := connect(t, s)
+	mustPut(t, client, "/innocent/config", 2000)
+	harness.Await(t, "the NOSPACE alarm", func() bool {
+		var granting sync.WaitGroup
+		for range 500 {
+			granting.Go(func() { _, _ = client.Grant(ctx(t), 3600) })
+		}
+		granting.Wait()
+		return strings.Contains(s.Etcdctl("alarm", "list").Stdout, "NOSPACE")
+	})
+	leases := len(harness.Succeeds(client.Leases(ctx(t))).Leases)
+	measure(t, s)
+	chorad(t, s, "space").Expect(t, 0, fmt.Sprintf(`\d+ kB +\(%d leases\)\n`, leases))
+	out := chorad(t, s, "doctor").Expect(t, 4, fmt.Sprintf("(?s)The %d leases take about.*Stop the client that grants", leases))
+	if strings.Contains(out, "/innocent/") {
+		t.Errorf("the doctor blames a prefix:\n%s", out)
+	}
 }

@@ -1,6 +1,7 @@
 /* Recounts the bytes of a member's records, from its index and from its store. */
 #include "sizes.h"
 
+#include "folder_sizes.h"
 #include "node/internal.h"
 #include "plants/plant.h"
 #include "storage/mvcc/internal.h"
@@ -101,11 +102,6 @@ void sizes_step(const struct life *life)
 
 /* ---- from the store ---- */
 
-struct stored_key {
-    struct bytes key;
-    struct mvcc_usage usage;
-};
-
 struct recount {
     struct arena arena;
     struct stored_key *keys; /* sorted */
@@ -170,6 +166,7 @@ static bool try_recount(const struct life *life, struct recount *r)
     struct mvcc_usage total;
     struct mvcc_reader *reader;
     struct store_size size;
+    bool folders_match;
 
     if (mvcc_is_compacting(mvcc))
         return false;
@@ -181,6 +178,7 @@ static bool try_recount(const struct life *life, struct recount *r)
     (void)mvcc_visit_usage(reader, &(struct mvcc_range){.key = bytes_of("", 0)},
                            match_key, r);
     mvcc_reader_close(reader);
+    folders_match = folder_sizes_match(mvcc, r->keys, r->n);
     total = mvcc_total_usage(mvcc);
     size = store_size(domain->store);
     if (mvcc_revision(mvcc) != rev || mvcc_compacted(mvcc) != compacted ||
@@ -191,6 +189,9 @@ static bool try_recount(const struct life *life, struct recount *r)
     expect_usage(life, "its store", total, sum);
     SIM_RULE(!r->differs && r->visited == r->n,
              "%u lists a key's usage, but a recount gives another", life->slot);
+    SIM_RULE(folders_match,
+             "%u measures or finds a folder that a recount does not confirm",
+             life->slot);
     SIM_RULE(mvcc_usage_bytes(sum) < size.in_use &&
                  size.in_use <= size.occupied && size.occupied <= size.total,
              "%u has %" PRIu64 " bytes of records, and %" PRIu64

@@ -106,12 +106,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is above 80% of its quota, or will reach the quota within 4 hours."
           runbook: docs/monitoring.md#choradquotaforecast
-      # A large put is refused long before the prefix is nearly full.
+      # A large put is refused long before the prefix is nearly full. A folder's counter appears with
+      # its first refusal, which increase() does not see.
       - alert: ChoradSpaceLimit
         expr: |
           max by (job, prefix) (chorad_space_used_bytes / (chorad_space_limit_bytes > 0)) > 0.9
           or
           sum by (job, prefix) (increase(chorad_space_refused_writes_total[10m])) > 0
+          or
+          sum by (job, prefix) (
+            (chorad_space_refused_writes_total > 0 unless chorad_space_refused_writes_total offset 10m)
+            and on (job, instance) (up offset 10m == 1)
+          )
         labels: {severity: warning}
         annotations:
           summary: "The prefix {{ $labels.prefix }} of {{ $labels.job }} is above 90% of its limit, or writes there are refused."

@@ -10,13 +10,12 @@ struct usage_call {
     struct access access;
     struct mvcc_range range;
     struct space_folders folders;
-    struct buf limits; /* of pointers to Chorad__SpaceLimit */
+    size_t leases;
 };
 
-static ProtobufCBinaryData binary_of(struct arena *arena, struct bytes bytes)
+static ProtobufCBinaryData binary_of(struct bytes bytes)
 {
-    return (ProtobufCBinaryData){bytes.len,
-                                 arena_dup(arena, bytes.data, bytes.len)};
+    return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.data};
 }
 
 static Chorad__Usage *usage_message(struct arena *arena,
@@ -48,39 +47,58 @@ static void add_usage_rows(Chorad__UsageResponse *out, struct arena *arena,
     out->smaller_rows = folders->smaller_rows;
 }
 
-static void add_limit_message(void *arg, const struct space_limit *limit)
+static void add_limit_messages(Chorad__UsageResponse *out, struct arena *arena,
+                               const struct space_limit_list *list)
 {
-    struct usage_call *usage = arg;
-    struct arena *arena = &usage->call->arena;
-    Chorad__SpaceLimit *message = arena_alloc(arena, sizeof(*message));
+    out->limits = arena_alloc(arena, list->n * sizeof(out->limits[0]));
+    for (size_t i = 0; i < list->n; i++) {
+        const struct space_limit *limit = &list->limits[i];
+        Chorad__SpaceLimit *message = arena_alloc(arena, sizeof(*message));
 
-    chorad__space_limit__init(message);
-    message->prefix = binary_of(arena, limit->prefix);
-    message->limit_bytes = limit->limit_bytes;
-    message->used_bytes = limit->used_bytes;
-    buf_append(&usage->limits, (const void *)&message, sizeof(void *));
+        chorad__space_limit__init(message);
+        message->prefix = binary_of(limit->prefix);
+        message->limit_bytes = limit->limit_bytes;
+        message->used_bytes = limit->used_bytes;
+        message->inherited = limit->inherited_len > 0;
+        message->refusing = limit->is_refusing;
+        out->limits[out->n_limits++] = message;
+    }
+    out->folder_limits = arena_alloc(arena, list->n_folder_limits *
+                                                sizeof(out->folder_limits[0]));
+    for (size_t i = 0; i < list->n_folder_limits; i++) {
+        const struct space_folder_limit *limit = &list->folder_limits[i];
+        Chorad__FolderLimit *message = arena_alloc(arena, sizeof(*message));
+
+        chorad__folder_limit__init(message);
+        message->prefix = binary_of(limit->prefix);
+        message->limit_bytes = limit->limit_bytes;
+        message->full_folders = limit->full_folders;
+        out->folder_limits[out->n_folder_limits++] = message;
+    }
 }
 
 static void pack_usage(struct usage_call *usage, struct buf *body)
 {
     struct services *services = services_of(usage->call);
     struct arena *arena = &usage->call->arena;
-    const struct space_remainder rest = space_remainder(
-        services->mvcc, node_store(services->node), &usage->folders);
+    const struct space_remainder rest =
+        space_remainder(services->mvcc, node_store(services->node),
+                        &usage->folders, usage->leases);
     Chorad__UsageResponse out = CHORAD__USAGE_RESPONSE__INIT;
+    struct space_limit_list limits;
 
     add_usage_rows(&out, arena, &usage->folders);
     out.outside = usage_message(arena, rest.outside);
     out.overhead_bytes = rest.overhead_bytes;
+    out.leases = usage->leases;
+    out.lease_bytes = rest.lease_bytes;
     out.db_size = rest.size.total;
     out.db_size_in_use = rest.size.in_use;
     out.quota_bytes = node_status(services->node).quota_bytes;
-    space_limits_visit(services->space_limits, usage->folders.prefix,
-                       add_limit_message, usage);
-    out.limits = (void *)usage->limits.data;
-    out.n_limits = usage->limits.len / sizeof(void *);
+    space_limits_list(services->space_limits, usage->folders.prefix, &limits);
+    add_limit_messages(&out, arena, &limits);
     codec_pack(body, &out.base);
-    buf_close(&usage->limits);
+    space_limit_list_close(&limits);
 }
 
 static int add_to_folders(void *arg, struct bytes key, struct mvcc_usage of_key)
@@ -134,6 +152,7 @@ static void queue_usage(struct loop_job *job)
     int err = access_range(job->call, usage->range.key, usage->range.end,
                            &usage->access);
 
+    usage->leases = lessor_count(node_lessor(services_of(job->call)->node));
     if (err < 0)
         loop_job_resume(job, err);
     else

@@ -172,6 +172,11 @@ tests:
       - {series: 'chorad_space_limit_bytes{job="chorad", instance="a", prefix="/b/"}', values: 0x30}
       - {series: 'chorad_space_used_bytes{job="chorad", instance="a", prefix="/b/"}', values: 50x30}
       - {series: 'chorad_space_refused_writes_total{job="chorad", instance="a", prefix="/b/"}', values: 0x4 1x25}
+      # A folder's series begins with its first refusal. A new target may have old refusals.
+      - {series: 'chorad_space_refused_writes_total{job="chorad", instance="a", prefix="/c/x/"}', values: _x22 1x30}
+      - {series: 'chorad_space_refused_writes_total{job="chorad", instance="new", prefix="/d/"}', values: _x22 1x30}
+      - {series: 'up{job="chorad", instance="a"}', values: 1x50}
+      - {series: 'up{job="chorad", instance="new"}', values: _x22 1x30}
     promql_expr_test:
       - expr: &ChoradSpaceLimit 'sum without (alertname, alertstate, severity) (ALERTS{alertname="ChoradSpaceLimit", alertstate="firing"})'
         eval_time: 0m
@@ -179,6 +184,8 @@ tests:
       - {expr: *ChoradSpaceLimit, eval_time: 1m, exp_samples: [{labels: '{job="chorad", prefix="/a/"}', value: 1}]}
       - {expr: *ChoradSpaceLimit, eval_time: 6m, exp_samples: [{labels: '{job="chorad", prefix="/b/"}', value: 1}]}
       - {expr: *ChoradSpaceLimit, eval_time: 20m, exp_samples: []}
+      - {expr: *ChoradSpaceLimit, eval_time: 23m, exp_samples: [{labels: '{job="chorad", prefix="/c/x/"}', value: 1}]}
+      - {expr: *ChoradSpaceLimit, eval_time: 35m, exp_samples: []}
   # Every member reports the alarm, and the cluster has one alert.
   - name: ChoradAlarm
     interval: 1m

@@ -26,7 +26,7 @@ export function recordOf(role) {
   if (revoked) return { kind: "revocation", user: revoked[1], number: BigInt(revoked[2]) };
   const peer = /^revoked-peer:(.+)$/s.exec(role);
   if (peer) return { kind: "peer", user: peer[1] };
-  return /^space-limit:.*=\d+$/.test(role) ? { kind: "limit" } : undefined;
+  return /^space-limit:.*=\d+(:each)?$/.test(role) ? { kind: "limit" } : undefined;
 }
 
 /**

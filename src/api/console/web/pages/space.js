@@ -38,26 +38,44 @@ function remainder(space) {
   return m("tfoot", [
     smaller.rows > 0 && summaryRow(t.smaller(number(smaller.rows)), smaller),
     outside && outside.bytes + outside.past_bytes > 0 && summaryRow(t.outside, outside),
-    outside && [totalRow(t.overhead, space.overhead_bytes), totalRow(t.database, space.db_size)],
+    space.leases > 0 && totalRow(t.leases(space.leases), space.lease_bytes),
+    outside && [totalRow(t.overhead, space.overhead_bytes - space.lease_bytes), totalRow(t.database, space.db_size)],
   ]);
 }
 
 /** @type {(limit: any) => number} */
 const usedShare = (limit) => (limit.limit_bytes > 0 ? limit.used_bytes / limit.limit_bytes : 1);
 
-/** @type {(limits: any[]) => any} */
-const limitTable = (limits) => m(".scroll", m("table.limits", [
+/** @type {(limit: any) => any} */
+const limitState = (limit) => (
+  limit.refusing ? m("span.bad", t.refusing) : usedShare(limit) >= 0.9 && m("span.warn", t.full)
+);
+
+/** @type {(a: any, b: any) => number} */
+const worstFirst = (a, b) => Number(Boolean(b.refusing)) - Number(Boolean(a.refusing)) || usedShare(b) - usedShare(a);
+
+/** @type {(limit: any) => any} */
+const limitRow = (limit) => m("tr", [
+  m("td", [m("span.mono", show(unnamed(limit, "k") ?? "")), " ", limitState(limit)]),
+  m("td.right", size(limit.used_bytes)), m("td.right", size(limit.limit_bytes)),
+  m("td.bars", m("svg", { width: "100%", height: 8, "aria-hidden": "true" }, [
+    m("rect.free", { width: "100%", height: 8 }),
+    m("rect", { width: `${Math.min(usedShare(limit), 1) * 100}%`, height: 8 }),
+  ])),
+]);
+
+/** @type {(limit: any) => any} */
+const folderLimitRow = (limit) => m("tr.dim", [
+  m("td", { colspan: 2 }, [t.eachFolder, " ", m("span.mono", show(unnamed(limit, "k") ?? ""))]),
+  m("td.right", size(limit.limit_bytes)), m("td.bars"),
+]);
+
+/** @type {(space: any) => any} */
+const limitTable = ({ limits, folder_limits: folderLimits }) => limits.length + folderLimits.length > 0 && m(".scroll", m("table.limits", [
   m("thead", m("tr", [m("th", t.limited), m("th.right", t.used), m("th.right", t.limit), m("th.bars")])),
-  m("tbody", [...limits].sort((a, b) => usedShare(b) - usedShare(a)).slice(0, ROWS_SHOWN).map((limit) => m("tr", [
-    m("td", [
-      m("span.mono", show(unnamed(limit, "k") ?? "")), usedShare(limit) >= 0.9 && [" ", m("span.warn", t.full)],
-    ]),
-    m("td.right", size(limit.used_bytes)), m("td.right", size(limit.limit_bytes)),
-    m("td.bars", m("svg", { width: "100%", height: 8, "aria-hidden": "true" }, [
-      m("rect.free", { width: "100%", height: 8 }),
-      m("rect", { width: `${Math.min(usedShare(limit), 1) * 100}%`, height: 8 }),
-    ])),
-  ]))),
+  m("tbody", [
+    [...limits].sort(worstFirst).slice(0, ROWS_SHOWN).map(limitRow), folderLimits.slice(0, ROWS_SHOWN).map(folderLimitRow),
+  ]),
 ]));
 
 /** attrs: open (asked for), all (the cluster), again */
@@ -119,7 +137,7 @@ export function Space({ attrs: first }) {
           told.at_least && [" ", m("span.warn", t.part)],
         ]),
         !told && !lacks && m("p.dim", texts.loading), told && !told.items.length && m("p.dim", texts.keys.emptyStore),
-        told?.items.length > 0 && m(".scroll", m("table", [
+        (told?.items.length > 0 || told?.leases > 0) && m(".scroll", m("table", [
           m("thead", m("tr", [
             m("th", t.prefix), m("th.right", t.keys), m("th.right", t.live), m("th.right", t.past),
             m("th.right", t.total), m("th.bars"),
@@ -142,7 +160,7 @@ export function Space({ attrs: first }) {
           })),
           remainder(told),
         ])),
-        told?.limits.length > 0 && limitTable(told.limits),
+        told && limitTable(told),
       ]);
     },
   };

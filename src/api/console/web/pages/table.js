@@ -5,6 +5,7 @@ import { watch } from "../core/live.js";
 import { amend, here, href, place } from "../core/router.js";
 import { bind } from "../core/shortcuts.js";
 import { defaultColumns, hasWords } from "../model/columns.js";
+import { covers, followRefusals } from "../model/limits.js";
 import { above, nameIn } from "../model/listing.js";
 import { healthFirst, isService, lacksHealth } from "../model/services.js";
 import { MOST, Table, cellIn, columnName } from "../model/table.js";
@@ -30,7 +31,11 @@ export default function TablePage() {
   /** @type {Table} */
   let table;
   let [of, sorted, cursor, drawn] = ["", "", -1, 0];
-  let stop = () => {};
+  let [stop, stopLimits] = [() => {}, () => {}];
+  /** @type {import("../model/limits.js").Limit[]} */
+  let refusals = [];
+  /** @type {Set<string>} */
+  let refused = new Set(); // the keys of the rows that a limit stops
   /** @type {Row[]} */
   let rows = [];
   let [services, down] = [0, 0]; // among all rows
@@ -48,8 +53,9 @@ export default function TablePage() {
     rows = [...table.rows.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     columns = healthFirst(table.columns(), rows);
     [services, down] = [rows.filter(isService).length, rows.filter(lacksHealth).length];
+    refused = new Set(rows.map((row) => row.key).filter((key) => refusals.some((limit) => covers(limit, key))));
     // The columns fit all rows, so that they do not move while a filter is typed.
-    layout = layOut(rows, cols === undefined ? defaultColumns(columns, rows, prefix) : split(cols), prefix);
+    layout = layOut(rows, cols === undefined ? defaultColumns(columns, rows, prefix) : split(cols), prefix, refused.size > 0);
     const words = (toText(filter) ?? "").toLowerCase().split(" ").filter(Boolean);
     rows = rows.filter((row) => (!missing || lacksHealth(row)) && hasWords(row, words, prefix));
     if (sort) {
@@ -76,6 +82,12 @@ export default function TablePage() {
       of = now;
       table?.close();
       stop();
+      stopLimits();
+      refusals = [];
+      stopLimits = rev ? () => {} : followRefusals(prefix, (limits) => {
+        refusals = limits;
+        change();
+      });
       sorted = "";
       const mine = table = new Table({ prefix, sep, rev: Number(rev) }, change);
       mine.more().then(() => {
@@ -133,6 +145,7 @@ export default function TablePage() {
     onremove: () => {
       table.close();
       stop();
+      stopLimits();
       unbind();
       clearTimeout(drawn);
       clearInterval(ticks);
@@ -150,6 +163,7 @@ export default function TablePage() {
             key ? nameIn(key, folders[i - 1]) : m("span", { "aria-label": texts.keys.root }, icon("folder", 14)),
           ))),
           m(".gap"),
+          refusals.length > 0 && m("a.button.bad", { href: href("cluster", { space: 1 }) }, t.refusingLimits(refusals.length)),
           healthButton(),
           m("input.filter", {
             type: "search", placeholder: t.filter, "aria-label": t.filter, spellcheck: false, size: 20,
@@ -175,7 +189,7 @@ export default function TablePage() {
                   return m("a.item[role=option][tabindex=-1]", {
                     key: "=" + row.key, id: "row-" + i, href: where(row), style: { top, gridTemplateColumns: grid },
                     class: (i === cursor ? "cursor" : "") + (row.fresh ? " fresh" : "") + (lacksHealth(row) ? " down" : ""),
-                  }, rowCells(row, layout, prefix));
+                  }, rowCells(row, layout, prefix, refused.has(row.key)));
                 },
               }),
             ])),

@@ -39,9 +39,10 @@ function cellsOf(row, names) {
 /**
  * The column of the rows' names, then the named columns.
  * @param {Row[]} rows @param {string[]} names @param {string} prefix
+ * @param {boolean} marksRefusals whether any name has the mark of a limit
  * @returns {Column[]}
  */
-export function layOut(rows, names, prefix) {
+export function layOut(rows, names, prefix, marksRefusals) {
   const [sans, mono] = [measurer("--sans"), measurer("--mono")];
   const cells = rows.map((row) => cellsOf(row, names));
   /** @param {Column} column @param {number} extra pixels in each cell */
@@ -50,8 +51,9 @@ export function layOut(rows, names, prefix) {
     const whole = label + (column.shared ? mono(` ${column.shared}…`) : 0);
     return { ...column, min: Math.max(label, column.min + extra), max: Math.max(whole, column.max + extra) };
   };
+  const mark = marksRefusals ? mono(" " + t.refusing) : 0;
   return [
-    widened({ name: "", label: texts.keys.name, ...fit(rows.map((row) => nameIn(row.key, prefix)), mono) }, ICON_PX),
+    widened({ name: "", label: texts.keys.name, ...fit(rows.map((row) => nameIn(row.key, prefix)), mono) }, ICON_PX + mark),
     ...names.map((name, i) => {
       const own = cells.map((row) => row[i]);
       const shown = own.map(({ text, time }) => (Number.isNaN(time) ? text ?? "" : t.ago(LONGEST_AGE)));
@@ -67,12 +69,13 @@ function age(time) {
   return seconds < -1 ? t.future(span(-seconds)) : t.ago(span(seconds));
 }
 
-/** @param {Row} row @param {Column[]} columns from `layOut` @param {string} prefix */
-export function rowCells(row, [first, ...columns], prefix) {
+/** @param {Row} row @param {Column[]} columns from `layOut` @param {string} prefix @param {boolean} isRefused */
+export function rowCells(row, [first, ...columns], prefix, isRefused) {
   const name = nameIn(row.key, prefix);
   return [
     m("span.name", { title: row.more ? t.more : name }, [
       row.folder && icon("folder", 14), m("span.cut", shorten(name, first.shared) + (row.more ? " …" : "")),
+      isRefused && m("span.refusing.bad", { title: t.atLimit }, t.refusing),
     ]),
     cellsOf(row, columns.map((column) => column.name)).map(({ text, isMissing, time, lease }, i) => m("span.cell", { class: isMissing ? "missing bad" : "" }, [
       text === null ? m("span.dim", { title: t.cut }, "…")
