@@ -93,7 +93,7 @@ func TestTableMarksServiceAtItsLimit(t *testing.T) {
 	u.see("0 of 2 services without health")
 	m.call("/v3/auth/role/add", object{"name": "space-limit:/chora/capabilities/=10000:each"})
 	u.seeRows(".item:has(.refusing)", `\S+001/ refusing writes .*`)
-	shoot(u, "")
+	shoot(u, "-table")
 	u.click("1 limit refusing writes")
 	u.seeRows("table.limits tbody tr", full+" Refusing writes 11 kB 10 kB", "Each folder under /chora/capabilities/ 10 kB")
 	u.see("1 lease")

@@ -157,7 +157,7 @@ export default function Cluster() {
       const can = mayManage() && all;
       const { voters, healthy } = healthOf(all?.members ?? []);
       const off = all?.quorum === false;
-      const space = all && m(Space, { open: place.params.space, all, again: look });
+      const space = all && m(Space, { open: place.params.space, reveal: place.params.limits, all, again: look });
       const load = session.root && m(Load);
       return m(".sheet", [
         m("header", [

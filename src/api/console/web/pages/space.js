@@ -78,11 +78,11 @@ const limitTable = ({ limits, folder_limits: folderLimits }) => limits.length + 
   ]),
 ]));
 
-/** attrs: open (asked for), all (the cluster), again */
+/** attrs: open (with the steps that free space), reveal (without them), all (the cluster), again */
 export function Space({ attrs: first }) {
   /** @type {any} */
   let told;
-  let [lacks, at, reveals] = [false, "", Boolean(first.open)];
+  let [lacks, at, reveals] = [false, "", Boolean(first.open || first.reveal)];
   const look = async (/** @type {string} */ prefix) => {
     at = prefix;
     try {

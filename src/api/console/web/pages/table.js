@@ -163,7 +163,7 @@ export default function TablePage() {
             key ? nameIn(key, folders[i - 1]) : m("span", { "aria-label": texts.keys.root }, icon("folder", 14)),
           ))),
           m(".gap"),
-          refusals.length > 0 && m("a.button.bad", { href: href("cluster", { space: 1 }) }, t.refusingLimits(refusals.length)),
+          refusals.length > 0 && m("a.button.bad", { href: href("cluster", { limits: 1 }) }, t.refusingLimits(refusals.length)),
           healthButton(),
           m("input.filter", {
             type: "search", placeholder: t.filter, "aria-label": t.filter, spellcheck: false, size: 20,
