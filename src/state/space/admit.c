@@ -74,7 +74,8 @@ static int check_prefix_limit(const struct admission *a,
 
 /* A folder has no state that could save the measurement, so each put takes the index's lock. */
 static int check_folder_limit(const struct admission *a,
-                              const struct limit_entry *entry)
+                              const struct limit_entry *entry,
+                              const struct limit_entry *innermost)
 {
     struct space_limit limit = {.limit_bytes = entry->folder_limit_bytes,
                                 .inherited_len = entry->prefix.len};
@@ -86,7 +87,7 @@ static int check_folder_limit(const struct admission *a,
         return 0;
     folder = limited_folder_of(a->put->key, entry->prefix.len);
     if (limited_folder_has(folder, a->previous_key) ||
-        limit_table_inherited(&a->limits->table, folder) == NO_LIMIT)
+        limit_inherited_by(innermost, folder) == NO_LIMIT)
         return 0;
     for (const struct space_put *put = a->put;
          put < a->end && limited_folder_has(folder, put->key); put++)
@@ -101,11 +102,12 @@ static int check_folder_limit(const struct admission *a,
 /* The innermost limit comes first, so that a refusal names it. */
 static int check_limits_of_put(const struct admission *a)
 {
-    struct limit_entry *entry =
+    struct limit_entry *innermost =
         limit_table_find(&a->limits->table, a->put->key);
 
-    for (; entry != NULL; entry = entry->parent)
-        if (check_folder_limit(a, entry) < 0 ||
+    for (struct limit_entry *entry = innermost; entry != NULL;
+         entry = entry->parent)
+        if (check_folder_limit(a, entry, innermost) < 0 ||
             check_prefix_limit(a, entry) < 0)
             return ERR_SPACE_LIMIT;
     return 0;

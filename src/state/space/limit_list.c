@@ -73,13 +73,20 @@ static void list_entry(struct listing *l, const struct limit_entry *entry)
                                     .limit_bytes = entry->folder_limit_bytes};
 }
 
-/* Needs the table's lock. The limit is NO_LIMIT if the folder inherits none. */
+/* Needs the table's lock. Returns NO_LIMIT if the folder inherits none. */
+static uint64_t inherited_bytes(const struct space_limits *limits,
+                                struct limited_folder folder)
+{
+    return limit_inherited_by(limit_table_find(&limits->table, folder.name),
+                              folder);
+}
+
 static struct space_limit inherited_limit(const struct listing *l,
                                           struct limited_folder folder)
 {
     return (struct space_limit){
         .prefix = folder.name,
-        .limit_bytes = limit_table_inherited(&l->limits->table, folder),
+        .limit_bytes = inherited_bytes(l->limits, folder),
         .used_bytes =
             mvcc_usage_bytes(limited_folder_usage(l->limits->mvcc, folder)),
         .inherited_len = folder.prefix_len};
@@ -131,7 +138,7 @@ static void rank_full_folder(void *arg, struct limited_folder folder,
     struct ranking *ranking = arg;
 
     space_limits_lock_table(ranking->limits);
-    if (limit_table_inherited(&ranking->limits->table, folder) != NO_LIMIT)
+    if (inherited_bytes(ranking->limits, folder) != NO_LIMIT)
         space_folders_add(&ranking->fullest, folder.name, usage);
     pthread_rwlock_unlock(&ranking->limits->lock);
 }

@@ -119,15 +119,13 @@ struct limit_entry *limit_table_get(const struct limit_table *table,
     return entry != NULL && entry->prefix.len == prefix.len ? entry : NULL;
 }
 
-uint64_t limit_table_inherited(const struct limit_table *table,
-                               struct limited_folder folder)
+uint64_t limit_inherited_by(const struct limit_entry *entry,
+                            struct limited_folder folder)
 {
-    const struct limit_entry *entry = limit_table_find(table, folder.name);
-
-    if (entry != NULL && entry->prefix.len == folder.name.len &&
-        entry->prefix.len > folder.prefix_len && entry->limit_bytes != NO_LIMIT)
-        return NO_LIMIT;
-    while (entry != NULL && entry->prefix.len != folder.prefix_len)
-        entry = entry->parent;
+    for (; entry != NULL && entry->prefix.len != folder.prefix_len;
+         entry = entry->parent)
+        if (entry->prefix.len == folder.name.len &&
+            entry->limit_bytes != NO_LIMIT)
+            return NO_LIMIT;
     return entry != NULL ? entry->folder_limit_bytes : NO_LIMIT;
 }

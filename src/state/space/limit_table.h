@@ -48,8 +48,9 @@ struct limit_entry *limit_table_find(const struct limit_table *table,
 /* Returns the entry of exactly that prefix, or NULL. */
 struct limit_entry *limit_table_get(const struct limit_table *table,
                                     struct bytes prefix);
-/* Returns the limit that the folder inherits, or NO_LIMIT. */
-uint64_t limit_table_inherited(const struct limit_table *table,
-                               struct limited_folder folder);
+/* Returns the limit that the folder inherits, or NO_LIMIT. `entry` is the result of
+ * limit_table_find for any key in the folder. */
+uint64_t limit_inherited_by(const struct limit_entry *entry,
+                            struct limited_folder folder);
 
 #endif

@@ -1,8 +1,7 @@
 /* Finds and measures the folders that inherit a folder limit. */
 #include "limited_folder.h"
 
-#include "chorad/base/key_prefix.h"
-
+#include <stdlib.h>
 #include <string.h>
 
 struct limited_folder limited_folder_of(struct bytes key, size_t prefix_len)
@@ -27,28 +26,32 @@ bool limited_folder_has(struct limited_folder folder, struct bytes key)
            (key.len == folder.name.len || !limited_folder_is_key(folder));
 }
 
-/* Sets `end` to the end of the folder's range. */
-static struct mvcc_usage measure_folder(struct mvcc *mvcc,
-                                        struct limited_folder folder,
-                                        struct buf *end)
+/* Writes the end of the folder's range to `room`, which has one byte more than the name. */
+static struct bytes end_of_folder(struct limited_folder folder, uint8_t *room)
 {
-    end->len = 0;
-    if (limited_folder_is_key(folder)) {
-        buf_append(end, folder.name.data, folder.name.len);
-        buf_append(end, "", 1);
-    } else {
-        key_prefix_end(end, folder.name);
-    }
-    return mvcc_usage(mvcc, folder.name, bytes_of(end->data, end->len));
+    size_t len = folder.name.len;
+
+    memcpy(room, folder.name.data, len);
+    if (limited_folder_is_key(folder))
+        room[len++] = 0;
+    else
+        room[len - 1]++;
+    return bytes_of(room, len);
 }
 
+/* This runs for every put, so a usual name needs no allocation. */
 struct mvcc_usage limited_folder_usage(struct mvcc *mvcc,
                                        struct limited_folder folder)
 {
-    struct buf end = {0};
-    struct mvcc_usage usage = measure_folder(mvcc, folder, &end);
+    uint8_t small[256];
+    uint8_t *room = folder.name.len < sizeof(small)
+                        ? small
+                        : mem_alloc(folder.name.len + 1);
+    struct mvcc_usage usage =
+        mvcc_usage(mvcc, folder.name, end_of_folder(folder, room));
 
-    buf_close(&end);
+    if (room != small)
+        free(room);
     return usage;
 }
 
@@ -65,11 +68,12 @@ void limited_folders_search(struct mvcc *mvcc,
            bytes_has_prefix(bytes_of(key.data, key.len), search->start)) {
         struct limited_folder folder =
             limited_folder_of(bytes_of(key.data, key.len), search->prefix_len);
-        struct mvcc_usage usage = measure_folder(mvcc, folder, &end);
+        struct mvcc_usage usage = limited_folder_usage(mvcc, folder);
 
         if (mvcc_usage_bytes(usage) >= search->min_bytes)
             search->visit(search->arg, folder, usage);
-        from = bytes_of(end.data, end.len);
+        buf_reserve(&end, folder.name.len + 1);
+        from = end_of_folder(folder, end.data);
         key.len = 0;
     }
     buf_close(&key);

@@ -55,42 +55,24 @@ static const struct index_node *child_in_slot(const struct index_node *node,
     return ((const struct index_inner *)(const void *)node)->children[i];
 }
 
-/* Adds the usage of the leaves below `node` that precede that of `key`, and returns that leaf. */
-static const struct index_node *add_leaves_before(const struct index_node *node,
-                                                  struct bytes key,
-                                                  struct mvcc_usage *sum)
-{
-    while (!node->is_leaf) {
-        const struct index_inner *inner = (const void *)node;
-        unsigned child = slot_of_key(node, key);
-
-        for (unsigned i = 0; i < child; i++)
-            mvcc_usage_add(sum, inner->below[i]);
-        node = inner->children[child];
-    }
-    return node;
-}
-
-/* Reads no item, unlike usage_before. */
+/* Reads no item, unlike usage_within. */
 static size_t count_before(const struct index *index, struct bytes key)
 {
-    struct mvcc_usage sum = {0};
-    const struct index_node *node = add_leaves_before(index->root, key, &sum);
-    const struct index_leaf *leaf = (const void *)node;
+    const struct index_node *node = index->root;
     unsigned at = slot_of_key(node, key);
+    const struct index_leaf *leaf;
+    size_t count = 0;
 
-    return sum.keys +
+    for (; !node->is_leaf; at = slot_of_key(node, key)) {
+        const struct index_inner *inner = (const void *)node;
+
+        for (unsigned i = 0; i < at; i++)
+            count += inner->below[i].keys;
+        node = inner->children[at];
+    }
+    leaf = (const void *)node;
+    return count +
            (size_t)__builtin_popcountll(leaf->live & (((uint64_t)1 << at) - 1));
-}
-
-static struct mvcc_usage usage_before(const struct index_node *node,
-                                      struct bytes key)
-{
-    struct mvcc_usage sum = {0};
-    const struct index_node *leaf = add_leaves_before(node, key, &sum);
-
-    mvcc_usage_add(&sum, usage_of_slots(leaf, 0, slot_of_key(leaf, key)));
-    return sum;
 }
 
 size_t index_count(const struct index *index, struct bytes key,
@@ -102,31 +84,54 @@ size_t index_count(const struct index *index, struct bytes key,
     return all > before ? all - before : 0;
 }
 
-/* Nothing is added up until the paths to the two ends part, so a small range is cheap. */
-struct mvcc_usage index_usage(const struct index *index, struct bytes key,
-                              struct bytes end)
+/* A short range usually ends in the child in which it begins, which one comparison shows. */
+static unsigned slot_of_end(const struct index_node *node, unsigned first,
+                            struct bytes end)
 {
-    const struct index_node *node = index->root;
-    struct mvcc_usage usage;
+    const struct index_inner *inner = (const void *)node;
+
+    if (!node->is_leaf && end.data != NULL && first + 1u < node->len &&
+        bytes_cmp(end, bytes_of(inner->seps[first]->data,
+                                inner->seps[first]->len)) < 0)
+        return first;
+    return slot_of_key(node, end);
+}
+
+/* Returns the usage of the keys in [key, end) below the node. An empty key and NULL end.data
+ * leave that side open; any other bound must belong below the node. */
+static struct mvcc_usage usage_within(const struct index_node *node,
+                                      struct bytes key, struct bytes end)
+{
+    const struct bytes open = bytes_of(NULL, 0);
+    struct mvcc_usage sum;
     unsigned first;
     unsigned last;
 
+    if (key.len == 0 && end.data == NULL)
+        return index_node_usage(node);
+    first = key.len > 0 ? slot_of_key(node, key) : 0;
+    last = slot_of_end(node, first, end);
+    if (node->is_leaf)
+        return usage_of_slots(node, first, last);
+    if (first == last)
+        return usage_within(child_in_slot(node, first), key, end);
+    sum =
+        usage_of_slots(node, first + (key.len > 0), last + (end.data == NULL));
+    if (key.len > 0)
+        mvcc_usage_add(&sum,
+                       usage_within(child_in_slot(node, first), key, open));
+    if (end.data != NULL)
+        mvcc_usage_add(&sum,
+                       usage_within(child_in_slot(node, last), open, end));
+    return sum;
+}
+
+struct mvcc_usage index_usage(const struct index *index, struct bytes key,
+                              struct bytes end)
+{
     if (end.data != NULL && bytes_cmp(end, key) <= 0)
         return (struct mvcc_usage){0};
-    for (;; node = child_in_slot(node, first)) {
-        first = key.len > 0 ? slot_of_key(node, key) : 0;
-        last = slot_of_key(node, end);
-        if (node->is_leaf || first != last)
-            break;
-    }
-    usage = usage_of_slots(node, first, last);
-    if (node->is_leaf)
-        return usage;
-    mvcc_usage_add(&usage, usage_before(child_in_slot(node, last), end));
-    if (key.len > 0)
-        mvcc_usage_subtract(&usage,
-                            usage_before(child_in_slot(node, first), key));
-    return usage;
+    return usage_within(index->root, key, end);
 }
 
 bool index_key_at_bytes(const struct index *index, struct bytes from,
@@ -137,7 +142,7 @@ bool index_key_at_bytes(const struct index *index, struct bytes from,
     unsigned at;
 
     if (from.len > 0)
-        bytes += mvcc_usage_bytes(usage_before(node, from));
+        bytes += mvcc_usage_bytes(usage_within(node, bytes_of("", 0), from));
     for (;; node = child_in_slot(node, at)) {
         for (at = 0; at < node->len; at++) {
             uint64_t of_slot = mvcc_usage_bytes(slot_usage(node, at));
