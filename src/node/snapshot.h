@@ -27,14 +27,20 @@ struct snapshotter {
     struct etcd_return etcd_return;
 };
 
-/* ---- log_release.c ---- */
+/* ---- log_memory.c ---- */
 
 /* Returns the limits on the entries in memory, for a startup to read no more than a running
  * member keeps. The store need not be open. */
 struct wal_keep snapshotter_log_limits(const struct snapshotter *snapshotter);
+
+/* ---- log_release.c ---- */
+
 /* Frees old entries in memory, and starts a snapshot record if one is due.
  * Called after each pump. */
 void snapshotter_check(struct snapshotter *snapshotter);
+
+/* ---- old_files.c ---- */
+
 /* Releases the WAL before `index`, and removes old segments and images on a
  * worker. The store and a snapshot record at that index must be durable. */
 void snapshotter_release_log(struct snapshotter *snapshotter, uint64_t index);

@@ -8,7 +8,7 @@
 /* The memory that an entry takes beyond its encoded size, rounded up. */
 #define ENTRY_OVERHEAD_BYTES 128
 /* The lowest result of hold_limit_bytes. It must exceed LACKING_BYTES of
- * log_release.c, which the log may already hold when a send begins. */
+ * log_memory.c, which the log may already hold when a send begins. */
 #define HOLD_FLOOR_BYTES ((uint64_t)384 << 20)
 
 uint64_t snapshotter_first_lacking(const struct snapshotter *snapshotter)

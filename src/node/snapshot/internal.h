@@ -22,6 +22,9 @@ void snapshotter_note_result(struct snapshotter *snapshotter, uint64_t to,
 bool snapshotter_postpone_send(struct snapshotter *snapshotter, uint64_t to);
 void snapshotter_free_backoffs(struct snapshotter *snapshotter);
 
+/* log_memory.c: frees the entries that exceed the limits and are not held. */
+void snapshotter_compact_memory(struct snapshotter *snapshotter);
+
 /* hold.c: returns the first entry that some member is not known to have, or UINT64_MAX on
  * a follower. */
 uint64_t snapshotter_first_lacking(const struct snapshotter *snapshotter);
