@@ -28,9 +28,10 @@
  * maintenance.
  *
  * After `snapshot_count` entries, the node flushes the store, writes a snapshot
- * record and releases the WAL before it. A member that needs entries which the
- * leader no longer has in memory receives an image of the leader's store, which
- * replaces its whole state.
+ * record and releases the WAL before it. It also writes a record when that
+ * releases a segment. A member that needs entries which the leader no longer has
+ * in memory receives an image of the leader's store, which replaces its whole
+ * state.
  *
  * Shutdown has two steps: node_stop fails pending requests, and node_close
  * frees the node once no other thread uses it.

@@ -60,8 +60,8 @@
  *    pages, so every later call returns the same error, and the member must
  *    stop.
  * 5. One thread at a time uses a `struct wal`, except that any thread may call
- *    wal_release, wal_hold, wal_purge, wal_purged_before and wal_scrub
- *    concurrently. */
+ *    wal_release, wal_next_release, wal_hold, wal_purge, wal_purged_before and
+ *    wal_scrub concurrently. */
 #ifndef CHORAD_WAL_H
 #define CHORAD_WAL_H
 
@@ -297,9 +297,15 @@ int wal_sync(struct wal *wal, struct errmsg *msg);
  * be durable. */
 void wal_release(struct wal *wal, uint64_t index);
 
+/* Returns the lowest index for which wal_release would release a segment. Returns UINT64_MAX
+ * if there is none, or if a purge could remove nothing because `max_segments` is 0 or the WAL
+ * has never had more segments. */
+uint64_t wal_next_release(struct wal *wal, size_t max_segments);
+
 /* Removes released segments, oldest first, while the directory has more than
  * `max_segments`; 0 disables purging. Truncates them gradually so as not to delay WAL
- * syncs, so call it on a worker thread. */
+ * syncs, so call it on a worker thread. If wal_release releases another segment meanwhile,
+ * the purge is slower than the writer, and frees the rest at once. */
 int wal_purge(struct wal *wal, size_t max_segments, struct errmsg *msg);
 
 /* Makes wal_purge keep the segments with the entries from `index` on, or the newest of

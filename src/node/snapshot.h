@@ -14,9 +14,10 @@ struct snapshotter {
     struct domain *domain;
     struct members *members;
 
-    char *dir;      /* the directory for images from the leader */
-    uint64_t index; /* of the newest snapshot record in the WAL */
-    bool under_way; /* the next record is being prepared */
+    char *dir;         /* the directory for images from the leader */
+    uint64_t index;    /* of the newest snapshot record in the WAL */
+    bool under_way;    /* the next record is being prepared */
+    uint64_t sized_ns; /* the tick in which wal_size.c last walked the log */
     struct snapshot_send *sends;
     struct snapshot_backoff *backoffs;
     /* Keep the entries after a sent snapshot until then. */

@@ -80,6 +80,8 @@ struct wal {
     _Atomic uint64_t hold_index;
     _Atomic uint64_t hold_bytes;
     _Atomic uint64_t purged_before;
+    /* A segment has been released since the last purge began. */
+    atomic_bool purge_is_late;
 
     /* The last segment; usable without the lock. */
     int fd;

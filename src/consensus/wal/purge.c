@@ -20,11 +20,25 @@ void wal_release(struct wal *wal, uint64_t index)
     while (done + 1 < wal->count && wal->segments[done + 1].name.index <= index)
         (void)close(wal->segments[done++].fd);
     wal->count -= done;
+    if (done > 0)
+        atomic_store(&wal->purge_is_late, true);
     /* Closing the files has dropped their locks. As in etcd, a released segment
      * is unlocked. */
     memmove(wal->segments, wal->segments + done,
             wal->count * sizeof(wal->segments[0]));
     CHECK(pthread_mutex_unlock(&wal->lock) == 0);
+}
+
+uint64_t wal_next_release(struct wal *wal, size_t max_segments)
+{
+    uint64_t index = UINT64_MAX;
+
+    CHECK(pthread_mutex_lock(&wal->lock) == 0);
+    if (max_segments > 0 && wal->count > 1 &&
+        wal->segments[wal->count - 1].name.seq >= max_segments)
+        index = wal->segments[1].name.index;
+    CHECK(pthread_mutex_unlock(&wal->lock) == 0);
+    return index;
 }
 
 void wal_hold(struct wal *wal, uint64_t index, uint64_t max_bytes)
@@ -98,7 +112,7 @@ static void truncate_segment(const struct wal *wal, const int *fds,
         if (fds[i] < 0)
             continue;
         if (gone)
-            file_truncate_gradually(fds[i], NULL);
+            file_truncate_gradually(fds[i], &wal->purge_is_late);
         (void)close(fds[i]);
     }
 }
@@ -113,6 +127,7 @@ int wal_purge(struct wal *wal, size_t max_segments, struct errmsg *msg)
         return 0;
     CHECK(pthread_mutex_lock(&wal->lock) == 0);
     uint64_t first = wal->segments[0].name.seq;
+    atomic_store(&wal->purge_is_late, false);
     CHECK(pthread_mutex_unlock(&wal->lock) == 0);
     int err = wal_dir_list(wal->dir, &names, &count, msg);
     if (err < 0)

@@ -25,6 +25,12 @@ void snapshotter_free_backoffs(struct snapshotter *snapshotter);
 /* log_memory.c: frees the entries that exceed the limits and are not held. */
 void snapshotter_compact_memory(struct snapshotter *snapshotter);
 
+/* wal_size.c: returns whether a record at snapshotter_trailing_index would release a segment. */
+bool snapshotter_wal_is_large(struct snapshotter *snapshotter);
+/* wal_size.c: returns the index for a record that the WAL's size calls for. It is applied, but
+ * may not be flushed yet. */
+uint64_t snapshotter_trailing_index(const struct snapshotter *snapshotter);
+
 /* hold.c: returns the first entry that some member is not known to have, or UINT64_MAX on
  * a follower. */
 uint64_t snapshotter_first_lacking(const struct snapshotter *snapshotter);

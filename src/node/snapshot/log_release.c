@@ -13,6 +13,7 @@ struct snapshot_job {
     struct wal_job wal;
     struct raft_snapshot *snapshot;
     struct raft_hard_state hard_state;
+    bool for_size; /* and not for --snapshot-count; see wal_size.c */
     int err;
 };
 
@@ -55,22 +56,36 @@ static void snapshot_written(struct wal_job *wal, int err,
     engine_run(job->snapshotter->engine, &job->task);
 }
 
-/* Runs on the loop after the flush. Unless the flush has failed, every entry
- * that was applied when the job began is now on disk. */
+/* Returns the index for the job's record, or 0 if the store or Raft is not usable now. */
+static uint64_t index_to_record(const struct snapshot_job *job)
+{
+    const struct snapshotter *snapshotter = job->snapshotter;
+    uint64_t flushed = store_flushed_index(snapshotter->domain->store);
+    uint64_t index;
+
+    if (job->err < 0 || engine_ends(snapshotter->engine) ||
+        engine_is_installing(snapshotter->engine))
+        return 0;
+    if (!job->for_size)
+        return flushed;
+    /* The trailing index may have advanced during the flush. */
+    index = snapshotter_trailing_index(snapshotter);
+    return index < flushed ? index : flushed;
+}
+
+/* Runs on the loop after the flush, if the job has needed one. */
 static void snapshot_flushed(struct loop_task *task)
 {
     struct snapshot_job *job = container_of(task, struct snapshot_job, task);
     struct snapshotter *snapshotter = job->snapshotter;
-    uint64_t index = store_flushed_index(snapshotter->domain->store);
+    uint64_t index = index_to_record(job);
     struct raft_status status;
     uint64_t term;
 
     /* The record carries the current configuration, so its index must not
      * precede the latest configuration change. A skipped record is retried by a
      * later job. */
-    if (job->err < 0 || engine_ends(snapshotter->engine) ||
-        engine_is_installing(snapshotter->engine) ||
-        index <= snapshotter->index ||
+    if (index <= snapshotter->index ||
         index < snapshotter->members->conf_index ||
         raft_term_at(engine_raft(snapshotter->engine), index, &term) < 0) {
         MARK_RARE("snapshot: record is postponed");
@@ -90,7 +105,7 @@ static void snapshot_flushed(struct loop_task *task)
     engine_submit_wal_job(snapshotter->engine, &job->wal);
 }
 
-/* Runs on the store's flush thread. */
+/* Runs on the store's flush thread, or on the loop if no flush is needed. */
 static void flush_done(void *arg, int err)
 {
     struct snapshot_job *job = arg;
@@ -100,22 +115,37 @@ static void flush_done(void *arg, int err)
     engine_run(job->snapshotter->engine, &job->task);
 }
 
+static void start_snapshot_job(struct snapshotter *snapshotter, bool for_size)
+{
+    struct store *store = snapshotter->domain->store;
+    struct snapshot_job *job = mem_zalloc(sizeof(*job));
+
+    job->snapshotter = snapshotter;
+    job->for_size = for_size;
+    snapshotter->under_way = true;
+    /* Keep the engine open until the job has ended. */
+    engine_hold(snapshotter->engine);
+    /* The periodic flushes have usually passed the trailing index. */
+    if (for_size &&
+        snapshotter_trailing_index(snapshotter) <= store_flushed_index(store)) {
+        MARK_RARE("snapshot: record for the WAL's size needs no flush");
+        flush_done(job, 0);
+    } else {
+        store_flush(store, flush_done, job);
+    }
+}
+
 void snapshotter_check(struct snapshotter *snapshotter)
 {
-    struct snapshot_job *job;
-
     if (engine_ends(snapshotter->engine) ||
         engine_is_installing(snapshotter->engine))
         return;
     snapshotter_compact_memory(snapshotter);
-    if (snapshotter->under_way ||
-        engine_applied(snapshotter->engine) - snapshotter->index <
-            snapshotter->config->flags.snapshot_count)
+    if (snapshotter->under_way)
         return;
-    job = mem_zalloc(sizeof(*job));
-    job->snapshotter = snapshotter;
-    snapshotter->under_way = true;
-    /* Keep the engine open until the job has ended. */
-    engine_hold(snapshotter->engine);
-    store_flush(snapshotter->domain->store, flush_done, job);
+    if (engine_applied(snapshotter->engine) - snapshotter->index >=
+        snapshotter->config->flags.snapshot_count)
+        start_snapshot_job(snapshotter, false);
+    else if (snapshotter_wal_is_large(snapshotter))
+        start_snapshot_job(snapshotter, true);
 }

@@ -45,9 +45,19 @@ SIM_WRAP(int, wal_open, struct wal **out, const char *dir,
         options != NULL ? *options : (struct wal_options){0};
 
     small.segment_bytes = member_settings.segment_bytes;
-    if (member_settings.catchup_entries <= 5 && small.keep.bytes > 512)
-        small.keep.bytes = 512;
     return __real_wal_open(out, dir, &small, contents, msg);
+}
+
+/* Makes a startup keep only a few entries, and the records that the WAL's size causes trail
+ * by as few. */
+SIM_WRAP(struct wal_keep, snapshotter_log_limits,
+         const struct snapshotter *snapshotter)
+{
+    struct wal_keep keep = __real_snapshotter_log_limits(snapshotter);
+
+    if (member_settings.catchup_entries <= 5)
+        keep.bytes = 512;
+    return keep;
 }
 
 /* Makes a replay wait for a flush after a few entries. */
