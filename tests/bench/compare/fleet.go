@@ -29,6 +29,7 @@ type fleetOptions struct {
 	outage    time.Duration // from a kill to the restart
 	pause     time.Duration // between two members of the rolling restart
 	limit     time.Duration // of each phase
+	sources   []string      // the agents' addresses, in turn; empty for the default one
 }
 
 func (o *fleetOptions) flags() {
@@ -126,12 +127,17 @@ func newFleet(lifetime context.Context, o fleetOptions, s *server) *fleet {
 	return &fleet{fleetOptions: o, lifetime: lifetime, cluster: s, meter: newMemberMeter(s.members())}
 }
 
-// close kills the agents and the members, whose data is no longer needed.
-func (f *fleet) close() {
+// closeAgents kills the agents and ends the meter.
+func (f *fleet) closeAgents() {
 	f.meter.close()
 	for _, p := range f.processes {
 		p.kill()
 	}
+}
+
+// close also kills the members, whose data is no longer needed.
+func (f *fleet) close() {
+	f.closeAgents()
 	for _, m := range f.cluster.members() {
 		if m.cmd != nil {
 			m.kill()

@@ -18,6 +18,7 @@ import (
 
 const (
 	fleetConfigPrefix = "/fleet/config/"
+	fleetAgentsPrefix = "/fleet/agents/" // each agent has a folder below it
 	heartbeatTimeout  = 5 * time.Second
 	// A heartbeat is late if it has not succeeded this long after it was due.
 	heartbeatSlack = time.Second

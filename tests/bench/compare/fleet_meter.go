@@ -1,11 +1,12 @@
 package main
 
-// Measures the CPU, memory and descriptors of the fleet's members, across their restarts.
+// Measures the CPU, memory, descriptors and WAL of the fleet's members, across their restarts.
 
 import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -33,8 +34,9 @@ type memberMeter struct {
 	exitedCPU []time.Duration
 	closed    chan struct{}
 
-	mu   sync.Mutex // also guards the members' `cmd` against the sampling goroutine
-	peak float64
+	mu      sync.Mutex // also guards the members' `cmd` against the sampling goroutine
+	peak    float64
+	walPeak float64
 }
 
 func newMemberMeter(members []*server) *memberMeter {
@@ -63,7 +65,27 @@ func (t *memberMeter) sample() {
 			bytes, _ := m.memory() // A member that is down has none.
 			t.peak = max(t.peak, bytes)
 		}
+		t.walPeak = max(t.walPeak, walBytes(m))
 	}
+}
+
+// walBytes omits a file that the member removes meanwhile.
+func walBytes(m *server) (sum float64) {
+	files, _ := os.ReadDir(filepath.Join(m.dir, "data/member/wal"))
+	for _, file := range files {
+		if info, err := file.Info(); err == nil {
+			sum += float64(info.Size())
+		}
+	}
+	return sum
+}
+
+// takeWALPeak returns the size of the largest WAL since the previous call.
+func (t *memberMeter) takeWALPeak() (bytes float64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	bytes, t.walPeak = t.walPeak, 0
+	return bytes
 }
 
 // takePeak returns the most anonymous memory that a member has had since the previous call.

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"syscall"
@@ -24,7 +25,8 @@ import (
 type agentGroup struct {
 	First, Count  int
 	Endpoints     []string
-	Certificates  string // their directory; empty without TLS
+	Sources       []string // see fleetOptions
+	Certificates  string   // their directory; empty without TLS
 	TTL, Interval time.Duration
 }
 
@@ -41,7 +43,7 @@ func splitAgents(agents, fileLimit int) (sizes []int) {
 
 // startAgents starts all agents at once.
 func (f *fleet) startAgents(context.Context) error {
-	group := agentGroup{TTL: f.ttl, Interval: f.interval}
+	group := agentGroup{Sources: f.sources, TTL: f.ttl, Interval: f.interval}
 	for _, m := range f.cluster.members() {
 		group.Endpoints = append(group.Endpoints, m.url(m.addr))
 	}
@@ -132,7 +134,15 @@ func serveAgents() error {
 	return err
 }
 
-func fleetKey(i int) string { return fmt.Sprintf("/fleet/agents/%06d/health", i) }
+func fleetKey(i int) string { return fmt.Sprintf("%s%06d/health", fleetAgentsPrefix, i) }
+
+// dialFrom makes a client connect from this local address.
+func dialFrom(source string) grpc.DialOption {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(source)}}
+	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+		return dialer.DialContext(ctx, "tcp", address)
+	})
+}
 
 func (g agentGroup) start() (agents []*fleetAgent, err error) {
 	config := clientv3.Config{Endpoints: g.Endpoints, Logger: zap.NewNop()}
@@ -145,6 +155,9 @@ func (g agentGroup) start() (agents []*fleetAgent, err error) {
 		a := &fleetAgent{key: fleetKey(g.First + i)}
 		agents = append(agents, a)
 		config.DialOptions = []grpc.DialOption{grpc.WithStatsHandler(a)}
+		if len(g.Sources) > 0 {
+			config.DialOptions = append(config.DialOptions, dialFrom(g.Sources[(g.First+i)%len(g.Sources)]))
+		}
 		// Each client is created concurrently, so that the first handshakes do not delay the later agents.
 		go func(config clientv3.Config) {
 			client, err := clientv3.New(config)

@@ -132,7 +132,7 @@ func (b *bench) once(ctx context.Context, w work, program string) (samples,
 		}
 		defer os.RemoveAll(dir)
 		all = append(all, &server{program: program, binary: binary, dir: dir,
-			name: fmt.Sprintf("m%d", i), more: w.flags, certs: certs, proxied: w.proxied, peerDelay: w.peerDelay})
+			name: fmt.Sprintf("m%d", i), more: w.flags, prefix: w.prefix, certs: certs, proxied: w.proxied, peerDelay: w.peerDelay})
 		detach, err := w.disk.attach(ctx, all[i])
 		if err != nil {
 			return nil, err
@@ -401,7 +401,12 @@ func (b *bench) main(parent, document string) int {
 	defer stop()
 	raiseFiles()
 	err := b.scale.room(parent)
-	if err == nil && b.runsFleet() {
+	faulty := slices.Contains(b.only, faultyFleetName)
+	if err == nil && faulty {
+		// This process holds the leaked connections to all three members.
+		err = enoughFiles(3 * faultyLimitsFor(b.fleet.agents).connections)
+	}
+	if err == nil && (b.runsFleet() || faulty) {
 		checkMemory := func() error { return checkMemoryReserve(b.fleet.reserveMB) }
 		err = cmp.Or(b.fleet.check(fileLimit()), checkMemory())
 		ctx = guard(ctx, checkMemory)

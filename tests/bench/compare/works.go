@@ -62,6 +62,7 @@ type work struct {
 	tls     bool     // for clients and peers, with client certificates
 	proxied bool     // each peer URL has a peerProxy
 	flags   []string // of the server, beside its defaults
+	prefix  []string // a command that executes each server
 	run     func(context.Context, *bench, *server) (samples, error)
 
 	disk      diskKind
@@ -198,5 +199,6 @@ func works(b *bench) []work {
 			hugeWork(b.overload),
 			kubeWritesWork(b.overload),
 			registryWork(b.overload),
+			faultyFleetWork(b.fleet, b.overload.short),
 		})...)
 }
