@@ -29,6 +29,7 @@ var fleetSources = []string{"127.0.0.11", "127.0.0.12", "127.0.0.13", "127.0.0.1
 // faultyLimits are the members' limits for a fleet of one size.
 type faultyLimits struct {
 	connections int // of clients; the fleet leaves more than half of them free
+	leaked      int // at each member; a large excess would only measure the reconnects of the refused ones
 	files       int
 	quotaBytes  int // the heartbeats of a run need less than half of it
 }
@@ -37,7 +38,8 @@ func faultyLimitsFor(agents int) faultyLimits {
 	connections := 2*agents + 200
 	// chorad keeps a quarter of the limit but at most 4,096, and 150 more, for its files and peers.
 	files := min((connections+150)*4/3, connections+150+4096)
-	return faultyLimits{connections: connections, files: files, quotaBytes: 32e6 + 32e3*agents}
+	return faultyLimits{connections: connections, leaked: connections - agents + 200, files: files,
+		quotaBytes: 32e6 + 32e3*agents}
 }
 
 func faultyFleetWork(o fleetOptions, short bool) work {

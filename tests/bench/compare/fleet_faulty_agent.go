@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,7 +46,7 @@ func agentFaults(limits faultyLimits, short bool) []agentFault {
 				sent, accepted := int(a.steps.Load()), int(a.succeeded.Load())
 				return fmt.Sprintf("%s sent, %s accepted", amount(sent), amount(accepted)), sent >= puts && accepted > 0
 			}},
-		{name: "leak", source: "127.0.0.102", culprit: "127.0.0.102", steps: limits.connections,
+		{name: "leak", source: "127.0.0.102", culprit: "127.0.0.102", steps: limits.leaked,
 			step: leakClient, extent: fmt.Sprintf("descriptors of a member that allows %s clients", amount(limits.connections)),
 			reached: func(_ *faultyAgent, meter *memberMeter) (string, bool) {
 				usage, _ := meter.usage() // The end of the phase reports an error.
@@ -97,9 +98,12 @@ func startFaultyAgent(ctx context.Context, cluster *server, fault agentFault) (*
 	a.stop = func() {
 		cancel()
 		<-ended
+		// Each Close waits for several goroutines, which is slow on a busy machine.
+		var closing sync.WaitGroup
 		for _, client := range a.clients {
-			_ = client.Close()
+			closing.Go(func() { _ = client.Close() })
 		}
+		closing.Wait()
 	}
 	return a, nil
 }

@@ -18,6 +18,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 )
 
@@ -139,6 +140,12 @@ func fleetKey(i int) string { return fmt.Sprintf("%s%06d/health", fleetAgentsPre
 // dialFrom makes a client connect from this local address.
 func dialFrom(source string) grpc.DialOption {
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(source)}}
+	// Otherwise bind chooses the port, and its search slows down with thousands of connections.
+	dialer.Control = func(_, _ string, socket syscall.RawConn) error {
+		return socket.Control(func(fd uintptr) {
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1)
+		})
+	}
 	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		return dialer.DialContext(ctx, "tcp", address)
 	})

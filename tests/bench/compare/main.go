@@ -404,7 +404,7 @@ func (b *bench) main(parent, document string) int {
 	faulty := slices.Contains(b.only, faultyFleetName)
 	if err == nil && faulty {
 		// This process holds the leaked connections to all three members.
-		err = enoughFiles(3 * faultyLimitsFor(b.fleet.agents).connections)
+		err = enoughFiles(3 * faultyLimitsFor(b.fleet.agents).leaked)
 	}
 	if err == nil && (b.runsFleet() || faulty) {
 		checkMemory := func() error { return checkMemoryReserve(b.fleet.reserveMB) }
