@@ -41,8 +41,8 @@ struct shard_timer {
 struct shards_config {
     unsigned n;       /* 0: the number of cores, at most 8 */
     const char *name; /* thread name prefix: "rpc" gives rpc-0, rpc-1 */
-    /* The limit on open connections over all shards; 0 for none. Above the limit,
-     * idle connections are closed (descriptor_limit.c). */
+    /* The limit on open connections over all shards; 0 for none. Above the limit, idle
+     * connections are closed, and those of the largest holder (descriptor_limit.c). */
     size_t max_connections;
     /* Bytes for requests and responses (base/budget.h). 0: the largest default. */
     size_t memory_budget;
@@ -146,6 +146,10 @@ enum connection_kind {
 /* Returns true while the shards have no descriptor for another connection of this kind.
  * Accept no further socket then. Any thread may call this. */
 bool shards_are_full(const struct shards *shards, enum connection_kind kind);
+
+/* Returns true if clients of a holder with by far the most connections have been refused in the
+ * last few seconds. Any thread may call this. */
+bool shards_refuse_newcomers(const struct shards *shards);
 
 /* Serves a connected, non-blocking socket on the next shard, round-robin. Takes
  * ownership of `fd`. Any thread may call this. `protocol` and `arg` must
@@ -251,6 +255,17 @@ uint64_t connection_last_input_ns(const struct connection *connection);
 /* Call it at the end of each request. At the limit on connections, a client that
  * has just made progress is not evicted as idle. */
 void connection_note_progress(struct connection *connection);
+
+/* A connection's holder is its first user, or else its address without the port. */
+enum holder_kind { HOLDER_ADDRESS, HOLDER_USER };
+/* True if the connection counts for its address, and connection_set_user may be called. */
+bool connection_lacks_user(const struct connection *connection);
+/* The user must have been authenticated. */
+void connection_set_user(struct connection *connection, struct bytes user);
+/* Call it when a call begins, after connection_set_user. `lasts`: the call can stay open for any
+ * length of time. `has_users`: authentication is enabled. */
+void connection_note_call(struct connection *connection, bool lasts,
+                          bool has_users);
 
 /* Schedules `output` for this loop iteration, or for when a blocked socket
  * becomes writable. */

@@ -198,6 +198,11 @@ const atomic_bool *rpc_cancel_flag(const struct rpc_call *call);
  * this unary call, has taken effect; see connection_await_backlog. */
 void rpc_await_backlog(struct rpc_call *call, struct backlog_wait *wait);
 
+/* Returns the client's connection, or NULL if it has closed or the call has none. */
+struct connection *rpc_connection(const struct rpc_call *call);
+/* True if the method's calls can stay open for any length of time. */
+bool rpc_call_lasts(const struct rpc_method *method);
+
 /* Calls connection_enforce_certificate for the call's connection. True if it has none. */
 bool rpc_enforce_certificate(struct rpc_call *call);
 

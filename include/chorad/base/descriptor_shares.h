@@ -8,8 +8,8 @@
  *
  * Each share is enforced where its connections are counted:
  *
- *   net/connection/descriptor_limit.c  admits a client, and evicts an idle one if it must.
- *   consensus/peer/inbound.c           does the same on the peer port, or refuses the newcomer.
+ *   net/connection/descriptor_limit.c  admits a client, and evicts another one if it must.
+ *   consensus/peer/inbound.c           evicts an idle peer connection, or refuses the newcomer.
  *
  * A listener stops accepting while its target is full, and also if the process runs out of
  * descriptors in spite of the shares. Connections then wait in the kernel's backlog. */
@@ -20,7 +20,7 @@
 #include <stdint.h>
 
 /* The most connections above the clients' share. They are served while the member looks for
- * idle connections to evict. */
+ * connections to evict. */
 #define DESCRIPTORS_FOR_ARRIVALS 32
 /* The most connections that the metrics port accepts while the clients' share is used up. */
 #define DESCRIPTORS_FOR_HEALTH_CHECKS 16

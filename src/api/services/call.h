@@ -176,6 +176,9 @@ int call_identify(const struct rpc_call *call, struct auth_who *who);
  * users or roles, so any other caller gets AUTH_ANY_REVISION. */
 int call_identify_for_check(const struct rpc_call *call, struct auth_who *who);
 
+/* Records the call and its user for the limit on connections; see connection_set_user. */
+void call_identify_connection(const struct rpc_call *call);
+
 /* Require an authenticated user, or root, if auth is enabled. False: the call has
  * been failed. */
 bool call_require_user(struct rpc_call *call);

@@ -97,9 +97,12 @@ struct connection *connection_open(struct shard *shard, int fd,
     }
     c->poll.data = c;
     c->account = budget_account_new(shard->account->part);
+    list_init(&c->newcomer.link);
+    if (kind == CONNECTION_CLIENT)
+        newcomer_arrive(c);
     list_add_first(&shard->all, &c->link);
     list_add_first(&shard->by_input[kind], &c->by_input);
-    c->state = protocol->open(c, arg);
+    c->state = c->aborted ? NULL : protocol->open(c, arg);
     if (c->state == NULL)
         connection_abort(c);
     set_events(c);
@@ -139,6 +142,8 @@ static void destroy_connection(struct connection *c)
     budget_account_unref(c->account);
     list_remove(&c->link);
     list_remove(&c->by_input);
+    list_remove(&c->newcomer.link);
+    holding_close(c);
     /* Remove the descriptor from epoll before its number can be reused. */
     (void)uv_poll_stop(&c->poll);
     shards_close_socket(c->shard->shards, c->fd, c->kind);
@@ -235,7 +240,7 @@ static void read_socket(struct connection *c)
     if (n > 0) {
         backlog_measure(c, (size_t)n);
         heard_of(c);
-        descriptor_limit_note_input(c, (size_t)n);
+        eviction_note_input(c, (size_t)n);
         if (c->secure != NULL)
             secure_input(c, bytes_of(c->shard->input, (size_t)n));
         else

@@ -3,6 +3,7 @@
 #define CHORAD_CONNECTION_INTERNAL_H
 
 #include "chorad/connection.h"
+#include "holders.h"
 
 #include "chorad/base/budget.h"
 #include "chorad/base/list.h"
@@ -93,6 +94,13 @@ struct input_backlog {
     struct shard_timer timer;
 };
 
+/* See newcomers.c. */
+struct newcomer {
+    struct list link; /* in shard.newcomers, or else empty */
+    uint64_t accepted_ns;
+    uint64_t queued_ns;
+};
+
 struct connection {
     uv_poll_t poll;
     struct shard *shard;
@@ -108,7 +116,9 @@ struct connection {
     struct connection *next_dying;
     struct shard_timer linger;
     uint64_t input_ns;
-    uint64_t grace_from_ns; /* see descriptor_limit.c */
+    uint64_t grace_from_ns; /* see eviction.c */
+    struct holding holding;
+    struct newcomer newcomer;
     struct budget_account *account;
     size_t unsent_charged;
     uint64_t read_bytes; /* read and passed to the protocol */
@@ -152,7 +162,11 @@ struct shard {
     struct list all; /* connections */
     /* The same by kind. Input moves a connection to the front. */
     struct list by_input[CONNECTION_KINDS];
+    struct list newcomers; /* oldest first */
     struct shard_timer evict_timer;
+    bool evicting; /* `evict_timer` is set */
+    struct loop_task limit_task;
+    atomic_bool limit_task_posted;
     struct connection *dirty;
     struct connection **dirty_tail;
     struct connection *dying;
@@ -187,6 +201,13 @@ struct connection_limit {
     uint64_t grace_ns;
 };
 
+enum eviction_reason {
+    EVICTION_IDLE,
+    EVICTION_DISPLACED, /* in use, but of the largest holder */
+    EVICTION_REFUSED,   /* a newcomer that got no place */
+    EVICTION_REASONS
+};
+
 struct shards {
     struct shards_config config;
     struct shards_user users[USERS_MAX];
@@ -195,7 +216,11 @@ struct shards {
     unsigned n;
     atomic_uint next;
     struct connection_limit limits[CONNECTION_KINDS];
+    struct holders holders;
+    _Atomic uint64_t refusing_until_ns; /* see shards_refuse_newcomers */
     _Atomic uint64_t limit_warning_due_ns;
+    _Atomic uint64_t holder_warning_due_ns;
+    struct metric *evicted[EVICTION_REASONS];
     struct pool *handshakes;
     atomic_uint slow_handshakes; /* since shards_take_slow_handshakes */
     struct budget budget;
@@ -208,12 +233,39 @@ struct shards {
 
 void descriptor_limit_open(struct shards *shards);
 void descriptor_limit_open_shard(struct shard *shard);
-/* Call it before `len` is added to read_bytes. */
-void descriptor_limit_note_input(struct connection *c, size_t len);
 size_t shards_connections(const struct shards *shards);
-/* Closes a socket that the shards have taken, and frees its place. */
+/* Closes a socket that the shards have taken, and stops counting it. */
 void shards_close_socket(struct shards *shards, int fd,
                          enum connection_kind kind);
+
+/* ---- eviction.c ---- */
+
+void eviction_open(struct shards *shards);
+/* Call it before `len` is added to read_bytes. */
+void eviction_note_input(struct connection *c, size_t len);
+/* Returns for how long the socket has sent nothing, which includes its time in the listener's
+ * backlog. A Unix socket does not record that. */
+uint64_t time_without_output_ns(int fd);
+bool connection_has_no_request(const struct connection *c);
+/* True if the connection is idle, and its grace period is over. */
+bool connection_is_evictable(const struct connection *c);
+/* The output of `drain`, such as a GOAWAY, is sent only if the socket accepts it at once. */
+void connection_evict(struct connection *c, enum eviction_reason reason);
+/* Closes one idle connection that has a place, or an idle health check, or returns false. */
+bool evict_idle_connection(struct shard *shard, enum connection_kind kind);
+/* If more places are taken than the limit allows, closes one client connection. Returns false
+ * if it has closed none. */
+bool evict_excess_connection(struct shard *shard);
+/* Each logs at most one line in ten seconds, for all shards. */
+void eviction_warn_of_limit(struct shard *shard);
+void eviction_warn_of_holder(struct connection *c);
+
+/* ---- newcomers.c ---- */
+
+/* Call it before a client connection joins the shard's lists. It may abort the connection. */
+void newcomer_arrive(struct connection *c);
+/* Places or refuses those of the shard's newcomers that are due. */
+void newcomers_review(struct shard *shard);
 
 /* ---- handshake.c ---- */
 

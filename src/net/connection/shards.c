@@ -116,6 +116,7 @@ void shards_close(struct shards *shards)
         shard_loop_close(&shards->list[i]);
     }
     overload_close(shards);
+    holders_close(&shards->holders);
     pool_close(shards->handshakes);
     free(shards->list);
     free(shards);

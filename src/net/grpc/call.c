@@ -107,10 +107,16 @@ const atomic_bool *rpc_cancel_flag(const struct rpc_call *pub)
     return &container_of(pub, const struct call, pub)->cancelled;
 }
 
-void rpc_await_backlog(struct rpc_call *pub, struct backlog_wait *wait)
+struct connection *rpc_connection(const struct rpc_call *pub)
 {
     const struct call *call = call_of(pub);
-    struct connection *connection = call->transport->connection(call);
+
+    return call->transport->connection(call);
+}
+
+void rpc_await_backlog(struct rpc_call *pub, struct backlog_wait *wait)
+{
+    struct connection *connection = rpc_connection(pub);
 
     if (connection != NULL)
         connection_await_backlog(connection, wait);
@@ -120,8 +126,7 @@ void rpc_await_backlog(struct rpc_call *pub, struct backlog_wait *wait)
 
 bool rpc_enforce_certificate(struct rpc_call *pub)
 {
-    const struct call *call = call_of(pub);
-    struct connection *connection = call->transport->connection(call);
+    struct connection *connection = rpc_connection(pub);
 
     return connection == NULL || connection_enforce_certificate(connection);
 }

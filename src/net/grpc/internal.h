@@ -273,8 +273,6 @@ void message_close(struct call *call);
 struct call *rpc_call_new(struct rpc_shard *shard, struct slot *slot,
                           const struct transport *transport,
                           struct budget_account *account);
-/* True if the method's calls can stay open for any length of time. */
-bool rpc_call_lasts(const struct rpc_method *method);
 /* Fails a call to a method without `open` with Unimplemented. */
 void rpc_call_unserved(struct call *call);
 /* Checks the call and starts its handler. Called when the request has arrived,

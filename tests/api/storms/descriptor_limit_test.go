@@ -17,6 +17,7 @@ const (
 	// A member with fewDescriptors serves this many connections, and a few more if none is idle.
 	connectionLimit = 133
 	crowd           = connectionLimit + 60
+	fleetHosts      = 8
 	probe           = "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n"
 	watchRequest    = "POST /v3/watch HTTP/1.1\r\nHost: a\r\nContent-Length: 33\r\n\r\n" +
 		`{"create_request":{"key":"dw=="}}`
@@ -27,12 +28,19 @@ var fewDescriptors = []string{"prlimit", "--nofile=400:400"}
 // send opens n connections, and writes the text to each. If the test pauses between the dial and
 // the write, a member at its limit may evict the connection. send then opens a new one, for at most
 // harness.Patience().
-func send(t *testing.T, address, text string, n int) (conns []net.Conn) {
+func send(t *testing.T, address, text string, n int) []net.Conn {
+	t.Helper()
+	return sendFrom(t, 1, address, text, n)
+}
+
+// sendFrom spreads the connections evenly over so many source addresses.
+func sendFrom(t *testing.T, hosts int, address, text string, n int) (conns []net.Conn) {
 	t.Helper()
 	const shortestGracePeriod = 200 * time.Millisecond // HEALTH_CHECK_GRACE_NS, for the metrics port
 	for deadline := time.Now().Add(harness.Patience()); len(conns) < n; {
 		began := time.Now()
-		conn, err := net.DialTimeout("tcp", address, harness.Patience())
+		from := &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(1+len(conns)%hosts))}
+		conn, err := (&net.Dialer{LocalAddr: from, Timeout: harness.Patience()}).Dial("tcp", address)
 		harness.Must(t, err)
 		t.Cleanup(func() { conn.Close() })
 		_, err = conn.Write([]byte(text))
@@ -73,10 +81,11 @@ func requireOK(t *testing.T, conns []net.Conn) {
 	}
 }
 
-// fill opens more watches than the member has descriptors for. The last ones wait.
+// fill opens more watches than the member has descriptors for. No address has by far the most, so
+// the last ones wait.
 func fill(t *testing.T, s *harness.Server) []net.Conn {
 	t.Helper()
-	watchers := send(t, s.Endpoint, watchRequest, crowd)
+	watchers := sendFrom(t, fleetHosts, s.Endpoint, watchRequest, crowd)
 	requireOK(t, watchers[:connectionLimit])
 	s.AwaitLog(t, limitWarning)
 	return watchers

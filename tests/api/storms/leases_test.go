@@ -118,7 +118,7 @@ func TestFloodCannotKeepALease(t *testing.T) {
 	admin := harness.NewClient(t, s)
 	// A watch keeps this connection from being closed as idle.
 	<-admin.Watch(t.Context(), "key", clientv3.WithCreatedNotify())
-	send(t, s.Endpoint, watchRequest, crowd)
+	sendFrom(t, fleetHosts, s.Endpoint, watchRequest, crowd)
 	s.AwaitLog(t, holdWarning)
 	lease := grant(t, admin, shortTTL)
 	if !harness.Eventually(30*time.Second+harness.Patience(), func() bool { return hasExpired(t, admin, lease.ID) }) {

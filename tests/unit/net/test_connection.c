@@ -88,6 +88,7 @@ static void input(void *state, const uint8_t *data, size_t len)
     switch (data[0]) {
     case 'e':
         connection_put(c, data + 1, len - 1);
+        connection_note_call(c, false, false);
         connection_note_progress(c);
         break;
     case 'l':
@@ -668,6 +669,7 @@ static void test_idle_connection_behind_busy_ones(void **state)
         fds[i] = dial(f, &plain);
     f->fd = dial(f, &idle);
     fds[BUSY] = dial(f, &plain);
+    expect_echo(fds[BUSY]);
     expect_end(f->fd);
     for (int i = 0; i <= BUSY; i++)
         close(fds[i]);

@@ -36,6 +36,20 @@ int call_identify_for_check(const struct rpc_call *call, struct auth_who *who)
     return err;
 }
 
+void call_identify_connection(const struct rpc_call *call)
+{
+    struct connection *connection = rpc_connection(call);
+    bool has_users = call_auth_on(call);
+    struct auth_who who;
+
+    if (connection == NULL)
+        return;
+    if (has_users && connection_lacks_user(connection) &&
+        call_identify(call, &who) == 0 && who.len > 0)
+        connection_set_user(connection, auth_name(&who));
+    connection_note_call(connection, rpc_call_lasts(call->method), has_users);
+}
+
 static bool require_who(struct rpc_call *call, bool root)
 {
     struct auth *auth = services_of(call)->auth;

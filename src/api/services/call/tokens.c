@@ -25,7 +25,10 @@ static bool has_missing_token(const struct rpc_call *call, uint64_t *index)
 /* A token that is still unknown after the waits is refused when it is used. */
 static void admit_waiting(struct loop_task *task)
 {
-    rpc_admit(container_of(task, struct admission, back)->call);
+    struct rpc_call *call = container_of(task, struct admission, back)->call;
+
+    call_identify_connection(call);
+    rpc_admit(call);
 }
 
 static void tokens_arrived(struct node_token_wait *wait)
@@ -52,8 +55,10 @@ bool call_admit(struct rpc_call *call)
     struct admission *a;
     uint64_t index;
 
-    if (!has_missing_token(call, &index))
+    if (!has_missing_token(call, &index)) {
+        call_identify_connection(call);
         return true;
+    }
     a = arena_alloc(&call->arena, sizeof(*a));
     *a = (struct admission){.call = call,
                             .barrier.done = index_applied,

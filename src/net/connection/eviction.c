@@ -1,0 +1,205 @@
+/* Finds and closes the connection of a shard whose loss harms least: an idle one, or else the
+ * quietest one of the largest holder (holder_rules.h). */
+#include "internal.h"
+
+#include "chorad/base/log.h"
+#include "chorad/base/quote.h"
+#include "chorad/base/units.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+/* Bounds the time of one search. */
+#define EVICT_CANDIDATES 256
+/* A connection is not evicted as idle during its grace period, so that its client has time for
+ * the next request. Progress restarts the period: a step of the TLS handshake, the end of a
+ * request, or PROGRESS_BYTES of input. Less input does not, or a client could keep its descriptor
+ * by sending a byte now and then. */
+#define PROGRESS_BYTES (16u << 10)
+#define LIMIT_WARNING_EVERY_NS (10 * NS_PER_S)
+
+/* ---- idle connections ---- */
+
+/* A health check's period is not restarted, so that a few busy connections cannot keep all the
+ * descriptors from a liveness probe. */
+void connection_note_progress(struct connection *c)
+{
+    if (c->kind == CONNECTION_CLIENT)
+        c->grace_from_ns = c->shard->now_ns;
+}
+
+void eviction_note_input(struct connection *c, size_t len)
+{
+    if (c->read_bytes % PROGRESS_BYTES + len >= PROGRESS_BYTES)
+        connection_note_progress(c);
+}
+
+uint64_t time_without_output_ns(int fd)
+{
+    struct tcp_info info;
+    socklen_t len = sizeof(info);
+
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0
+               ? info.tcpi_last_data_sent * NS_PER_MS
+               : 0;
+}
+
+/* A client that has made no progress yet may have used up its grace period in the backlog. */
+static bool is_past_grace(const struct connection *c)
+{
+    uint64_t grace_ns = c->shard->shards->limits[c->kind].grace_ns;
+
+    return c->grace_from_ns + grace_ns <= c->shard->now_ns ||
+           (connection_written(c) == 0 && !c->dirty &&
+            (c->kind != CONNECTION_CLIENT || c->read_bytes < PROGRESS_BYTES) &&
+            time_without_output_ns(c->fd) >= grace_ns);
+}
+
+bool connection_has_no_request(const struct connection *c)
+{
+    return c->finishing
+               ? c->lingering
+               : c->protocol->is_idle != NULL && c->protocol->is_idle(c->state);
+}
+
+bool connection_is_evictable(const struct connection *c)
+{
+    return !c->aborted && connection_has_no_request(c) && is_past_grace(c) &&
+           !backlog_has_unread_input(c);
+}
+
+/* ---- reports ---- */
+
+void eviction_open(struct shards *shards)
+{
+    static const char *const reasons[EVICTION_REASONS] = {
+        [EVICTION_IDLE] = "idle",
+        [EVICTION_DISPLACED] = "displaced",
+        [EVICTION_REFUSED] = "refused"};
+
+    for (int i = 0; i < EVICTION_REASONS; i++)
+        shards->evicted[i] = metric_counter(
+            "chorad_client_connections_evicted_total",
+            "Client connections closed at the limit on connections.",
+            &(struct metric_label){"reason", reasons[i]}, 1);
+}
+
+static bool claim_warning(_Atomic uint64_t *shared_due_ns, uint64_t now_ns)
+{
+    uint64_t due_ns = atomic_load(shared_due_ns);
+
+    return now_ns >= due_ns &&
+           atomic_compare_exchange_strong(shared_due_ns, &due_ns,
+                                          now_ns + LIMIT_WARNING_EVERY_NS);
+}
+
+void eviction_warn_of_limit(struct shard *shard)
+{
+    struct shards *shards = shard->shards;
+
+    if (claim_warning(&shards->limit_warning_due_ns, shard->now_ns))
+        log_warn("client connections are at their limit; idle ones are "
+                 "closed, and new clients wait while none is idle",
+                 LOG_U64("max-connections", shards->config.max_connections),
+                 LOG_STR("remedy", "raise the limit on open files, or find "
+                                   "the client that leaks connections"));
+}
+
+void eviction_warn_of_holder(struct connection *c)
+{
+    struct shards *shards = c->shard->shards;
+    const struct holder *holder = holder_of(c);
+    struct arena arena = {0};
+
+    if (!claim_warning(&shards->holder_warning_due_ns, c->shard->now_ns))
+        return;
+    log_warn("closing connections of the user or address that holds the most, "
+             "so that other clients can connect",
+             LOG_STR(holder->name.kind == HOLDER_USER ? "user" : "address",
+                     quote_escape_text(&arena, bytes_of(holder->name.data,
+                                                        holder->name.len))),
+             LOG_U64("connections", holder->places),
+             LOG_U64("max-connections", shards->config.max_connections),
+             LOG_STR("remote-addr", connection_peer(c)),
+             LOG_STR("remedy", "restart that client if it leaks connections, "
+                               "or else raise the limit on open files"));
+    arena_close(&arena);
+}
+
+/* ---- closing ---- */
+
+void connection_evict(struct connection *c, enum eviction_reason reason)
+{
+    metric_inc(c->shard->shards->evicted[reason]);
+    if (c->protocol->drain != NULL && !c->finishing)
+        c->protocol->drain(c->state);
+    (void)connection_flush(c);
+    connection_abort(c);
+}
+
+static enum holder_rank rank_in(const struct place_counts *counts,
+                                const struct connection *c)
+{
+    return c->kind == CONNECTION_CLIENT
+               ? holder_rank_of(counts, holder_of(c)->places)
+               : HOLDER_EVEN;
+}
+
+/* Returns the idle connection with the oldest input, or NULL. *quietest is then the largest
+ * holder's connection with the oldest input, which spares those that renew leases. The
+ * connections that the search passes over go to the front, so that the next one examines others. */
+static struct connection *find_idle(struct shard *shard,
+                                    enum connection_kind kind,
+                                    struct connection **quietest)
+{
+    const struct place_counts counts = holders_count(&shard->shards->holders);
+    struct list *connections = &shard->by_input[kind];
+    const struct list *newest = list_first(connections);
+    struct list *link = NULL;
+
+    for (unsigned i = 0; i < EVICT_CANDIDATES && link != newest; i++) {
+        struct connection *c;
+        enum holder_rank rank;
+
+        link = connections->prev;
+        list_remove(link);
+        list_add_first(connections, link);
+        c = container_of(link, struct connection, by_input);
+        if (c->aborted || (kind == CONNECTION_CLIENT && !c->holding.has_place))
+            continue;
+        rank = rank_in(&counts, c);
+        if (holder_loses_idle(rank, shard->now_ns - c->grace_from_ns) &&
+            connection_is_evictable(c))
+            return c;
+        if (rank == HOLDER_LARGEST &&
+            (*quietest == NULL || c->input_ns < (*quietest)->input_ns))
+            *quietest = c;
+    }
+    return NULL;
+}
+
+bool evict_idle_connection(struct shard *shard, enum connection_kind kind)
+{
+    struct connection *quietest = NULL;
+    struct connection *c = find_idle(shard, kind, &quietest);
+
+    if (c == NULL || !holding_free_place(c, false))
+        return false;
+    connection_evict(c, EVICTION_IDLE);
+    return true;
+}
+
+bool evict_excess_connection(struct shard *shard)
+{
+    struct connection *quietest = NULL;
+    struct connection *idle = find_idle(shard, CONNECTION_CLIENT, &quietest);
+    struct connection *c = idle != NULL ? idle : quietest;
+
+    if (c == NULL || !holding_free_place(c, true))
+        return false;
+    if (idle == NULL)
+        eviction_warn_of_holder(c);
+    connection_evict(c, idle != NULL ? EVICTION_IDLE : EVICTION_DISPLACED);
+    return true;
+}

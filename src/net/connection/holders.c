@@ -1,0 +1,193 @@
+/* Counts client connections and their places by holder. The lock is taken when a connection
+ * opens, closes or gets its user, and never for a further request. */
+#include "holders.h"
+
+#include "internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/clock.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* ---- the table ---- */
+
+void holders_init(struct holders *holders, size_t places_max)
+{
+    CHECK(pthread_mutex_init(&holders->lock, NULL) == 0);
+    list_init(&holders->sizable);
+    holders->places_max = places_max;
+    holders->seed = random_u64();
+}
+
+void holders_close(struct holders *holders)
+{
+    CHECK(holders->by_name.n == 0);
+    map_close(&holders->by_name);
+    pthread_mutex_destroy(&holders->lock);
+}
+
+struct place_counts holders_count(struct holders *holders)
+{
+    struct place_counts counts = {0};
+
+    pthread_mutex_lock(&holders->lock);
+    counts.all = holders->places;
+    LIST_FOR_EACH (link, &holders->sizable) {
+        size_t places = container_of(link, struct holder, link)->places;
+
+        counts.squares += (uint64_t)places * places;
+        if (places > counts.largest)
+            counts.largest = places;
+    }
+    pthread_mutex_unlock(&holders->lock);
+    return counts;
+}
+
+size_t holders_excess(const struct holders *holders)
+{
+    size_t places = holders->places;
+
+    return places > holders->places_max ? places - holders->places_max : 0;
+}
+
+/* ---- under the lock ---- */
+
+static struct holder *ref_holder(struct holders *holders, enum holder_kind kind,
+                                 struct bytes text)
+{
+    struct top_name name;
+    struct map_node *node;
+    struct holder *holder;
+
+    top_name_set(&name, holders->seed, kind, text);
+    node = map_find(&holders->by_name, name.hash);
+    if (node != NULL) {
+        holder = container_of(node, struct holder, node);
+    } else {
+        holder = mem_zalloc(sizeof(*holder));
+        holder->name = name;
+        map_add(&holders->by_name, &holder->node, name.hash);
+    }
+    holder->connections++;
+    return holder;
+}
+
+static void unref_holder(struct holders *holders, struct holder *holder)
+{
+    if (holder == NULL || --holder->connections > 0)
+        return;
+    map_remove(&holders->by_name, &holder->node);
+    free(holder);
+}
+
+static void set_place(struct holders *holders, struct holding *holding,
+                      bool has_place)
+{
+    struct holder *holder =
+        holding->user != NULL ? holding->user : holding->address;
+
+    if (holding->has_place == has_place)
+        return;
+    holding->has_place = has_place;
+    if (has_place) {
+        holders->places++;
+        if (++holder->places == HOLDER_PLACES_MIN)
+            list_add(&holders->sizable, &holder->link);
+    } else {
+        holders->places--;
+        if (holder->places-- == HOLDER_PLACES_MIN)
+            list_remove(&holder->link);
+    }
+}
+
+/* ---- one connection ---- */
+
+static struct holders *lock_holders(const struct connection *c)
+{
+    struct holders *holders = &c->shard->shards->holders;
+
+    pthread_mutex_lock(&holders->lock);
+    return holders;
+}
+
+void holding_open(struct connection *c)
+{
+    const char *peer = connection_peer(c);
+    const char *port = strrchr(peer, ':');
+    struct holders *holders = lock_holders(c);
+
+    c->holding.address = ref_holder(
+        holders, HOLDER_ADDRESS,
+        bytes_of(peer, port != NULL ? (size_t)(port - peer) : strlen(peer)));
+    pthread_mutex_unlock(&holders->lock);
+}
+
+void holding_close(struct connection *c)
+{
+    struct holders *holders = lock_holders(c);
+
+    set_place(holders, &c->holding, false);
+    unref_holder(holders, c->holding.user);
+    unref_holder(holders, c->holding.address);
+    pthread_mutex_unlock(&holders->lock);
+}
+
+const struct holder *holder_of(const struct connection *c)
+{
+    return c->holding.user != NULL ? c->holding.user : c->holding.address;
+}
+
+void holding_take_place(struct connection *c)
+{
+    struct holders *holders = lock_holders(c);
+
+    set_place(holders, &c->holding, true);
+    pthread_mutex_unlock(&holders->lock);
+}
+
+bool holding_take_free_place(struct connection *c)
+{
+    struct holders *holders = lock_holders(c);
+
+    if (holders->places < holders->places_max)
+        set_place(holders, &c->holding, true);
+    pthread_mutex_unlock(&holders->lock);
+    return c->holding.has_place;
+}
+
+bool holding_free_place(struct connection *c, bool only_excess)
+{
+    struct holders *holders = lock_holders(c);
+
+    if (!only_excess || holders_excess(holders) > 0)
+        set_place(holders, &c->holding, false);
+    pthread_mutex_unlock(&holders->lock);
+    return !c->holding.has_place;
+}
+
+bool connection_lacks_user(const struct connection *c)
+{
+    return c->holding.user == NULL && c->holding.address != NULL;
+}
+
+void connection_set_user(struct connection *c, struct bytes user)
+{
+    struct holders *holders = lock_holders(c);
+    bool has_place = c->holding.has_place;
+
+    CHECK(connection_lacks_user(c));
+    set_place(holders, &c->holding, false);
+    c->holding.user = ref_holder(holders, HOLDER_USER, user);
+    set_place(holders, &c->holding, has_place);
+    pthread_mutex_unlock(&holders->lock);
+    c->holding.is_identified = true;
+}
+
+/* A stream keeps the credentials that it began with, so a stream without a user settles the
+ * holder too. A unary call without a user may be a login. */
+void connection_note_call(struct connection *c, bool lasts, bool has_users)
+{
+    c->holding.has_stream |= lasts;
+    c->holding.is_identified |= lasts || !has_users;
+}

@@ -1,0 +1,119 @@
+/* Tests the rules for holders and newcomers at the limit on connections. */
+#include "net/connection/holder_rules.h"
+
+#include "chorad/base/units.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static void add_holders(struct place_counts *counts, size_t holders,
+                        size_t places)
+{
+    counts->all += holders * places;
+    if (places < HOLDER_PLACES_MIN)
+        return;
+    counts->squares += holders * places * places;
+    if (places > counts->largest)
+        counts->largest = places;
+}
+
+static void test_ranks(void **state)
+{
+    static const struct {
+        size_t holders, places; /* the largest holders */
+        size_t others, theirs;
+        enum holder_rank rank, other_rank;
+    } cases[] = {
+        /* One, two and three leakers of equal size. */
+        {1, 60000, 0, 0, HOLDER_LARGEST, HOLDER_SMALL},
+        {2, 30000, 1000, 1, HOLDER_LARGEST, HOLDER_SMALL},
+        {3, 20000, 1000, 1, HOLDER_LARGEST, HOLDER_SMALL},
+        {1, 31000, 1, 29000, HOLDER_LARGEST, HOLDER_LARGE},
+        /* A leaker in a fleet that takes most of the member. */
+        {1, 7000, 54000, 1, HOLDER_LARGEST, HOLDER_SMALL},
+        {1, 500, 8, 250, HOLDER_LARGEST, HOLDER_SMALL},
+        {1, 922, 4, 500, HOLDER_LARGEST, HOLDER_SMALL},
+        /* Evenly spread fleets, and a busy host that has little of the whole. */
+        {4, 15000, 0, 0, HOLDER_EVEN, HOLDER_EVEN},
+        {8, 250, 50, 1, HOLDER_EVEN, HOLDER_EVEN},
+        {1, 300, 7, 250, HOLDER_EVEN, HOLDER_EVEN},
+        {1, 500, 60000, 1, HOLDER_EVEN, HOLDER_EVEN},
+        {1, HOLDER_PLACES_MIN - 1, 0, 0, HOLDER_EVEN, HOLDER_EVEN},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct place_counts counts = {0};
+
+        add_holders(&counts, cases[i].holders, cases[i].places);
+        add_holders(&counts, cases[i].others, cases[i].theirs);
+        if (holder_rank_of(&counts, cases[i].places) != cases[i].rank ||
+            holder_rank_of(&counts, cases[i].theirs) != cases[i].other_rank)
+            fail_msg("case %zu", i);
+    }
+}
+
+static void test_small_holders_keep_idle_connections(void **state)
+{
+    (void)state;
+    assert_true(holder_loses_idle(HOLDER_EVEN, NS_PER_S));
+    assert_true(holder_loses_idle(HOLDER_LARGE, NS_PER_S));
+    assert_true(holder_loses_idle(HOLDER_LARGEST, NS_PER_S));
+    assert_false(holder_loses_idle(HOLDER_SMALL, 59 * NS_PER_S));
+    assert_true(holder_loses_idle(HOLDER_SMALL, 60 * NS_PER_S));
+}
+
+static void test_newcomer_steps(void **state)
+{
+    enum { IDENTIFIED = 1, STREAM = 2, IDLE = 4 };
+    static const struct {
+        enum holder_rank rank;
+        unsigned is;
+        uint64_t queued_ms, served_ms;
+        enum newcomer_step step;
+    } cases[] = {
+        {HOLDER_EVEN, 0, 0, 0, NEWCOMER_PLACED},
+        {HOLDER_SMALL, IDENTIFIED, 0, 0, NEWCOMER_PLACED},
+        /* It may still turn out to be the largest holder's. */
+        {HOLDER_SMALL, IDLE, 5000, 9999, NEWCOMER_WAITS},
+        {HOLDER_SMALL, 0, 0, 10000, NEWCOMER_REFUSED},
+        {HOLDER_LARGEST, IDENTIFIED | STREAM, 0, 999, NEWCOMER_WAITS},
+        {HOLDER_LARGEST, IDENTIFIED | STREAM, 0, 1000, NEWCOMER_REFUSED},
+        {HOLDER_LARGE, IDENTIFIED | STREAM, 1000, 0, NEWCOMER_REFUSED},
+        /* Unary calls complete, even after a long wait. */
+        {HOLDER_LARGEST, IDENTIFIED, 1000, 9999, NEWCOMER_WAITS},
+        {HOLDER_LARGEST, IDENTIFIED, 0, 10000, NEWCOMER_REFUSED},
+        {HOLDER_LARGEST, IDENTIFIED | IDLE, 1000, 249, NEWCOMER_WAITS},
+        {HOLDER_LARGEST, IDENTIFIED | IDLE, 1000, 250, NEWCOMER_REFUSED},
+        {HOLDER_LARGEST, IDLE, 0, 999, NEWCOMER_WAITS},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct newcomer_facts facts = {
+            .rank = cases[i].rank,
+            .is_identified = (cases[i].is & IDENTIFIED) != 0,
+            .has_stream = (cases[i].is & STREAM) != 0,
+            .is_idle = (cases[i].is & IDLE) != 0,
+            .queued_ns = cases[i].queued_ms * NS_PER_MS,
+            .served_ns = cases[i].served_ms * NS_PER_MS};
+
+        if (newcomer_next_step(&facts) != cases[i].step)
+            fail_msg("case %zu", i);
+    }
+    assert_false(newcomer_is_overdue(1999 * NS_PER_MS));
+    assert_true(newcomer_is_overdue(2000 * NS_PER_MS));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_ranks),
+        cmocka_unit_test(test_small_holders_keep_idle_connections),
+        cmocka_unit_test(test_newcomer_steps),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
