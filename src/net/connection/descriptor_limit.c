@@ -97,7 +97,7 @@ static void evict_excess(struct shard_timer *timer)
     clients = (holders_excess(&shards->holders) + shards->n - 1) / shards->n;
     while (clients > 0 && evict_excess_connection(shard))
         clients--;
-    while (checks > 0 && evict_idle_connection(shard, CONNECTION_HEALTH_CHECK))
+    while (checks > 0 && evict_health_check(shard))
         checks--;
     if (checks > 0 || excess_of(&shards->limits[CONNECTION_CLIENT]) > 0 ||
         !list_is_empty(&shard->newcomers))
@@ -128,7 +128,7 @@ static void open_arrival(const struct arrival *arrival)
     struct connection *c;
 
     if (is_over && arrival->kind == CONNECTION_HEALTH_CHECK)
-        (void)evict_idle_connection(shard, arrival->kind);
+        (void)evict_health_check(shard);
     c = connection_open(shard, arrival->fd, arrival->kind, arrival->protocol,
                         arrival->arg);
     if (c == NULL)

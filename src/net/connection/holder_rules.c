@@ -9,11 +9,12 @@
 /* A small holder keeps a connection that it uses now and then, but not an abandoned one. */
 #define SMALL_HOLDER_IDLE_NS NS_PER_MIN
 /* A client that reconnects at once is refused at most this often. */
-#define NEWCOMER_AGE_MIN_NS NS_PER_S
+#define NEWCOMER_AGE_MIN_NS (500 * NS_PER_MS)
 /* Time for a few short calls, even after a long wait in the backlog. */
 #define NEWCOMER_SERVED_MIN_NS (250 * NS_PER_MS)
 #define NEWCOMER_SERVED_MAX_NS (10 * NS_PER_S)
-#define NEWCOMER_OVERDUE_NS (2 * NS_PER_S)
+/* Half of the dial timeout of etcdctl and of chorad's commands. */
+#define NEWCOMER_OVERDUE_NS NS_PER_S
 
 /* An outlier has twice as many places as the holder of an average other connection. That average
  * is by connection, so a few single clients do not make an outlier of one of several proxies. */

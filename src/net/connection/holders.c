@@ -156,14 +156,24 @@ bool holding_take_free_place(struct connection *c)
     return c->holding.has_place;
 }
 
-bool holding_free_place(struct connection *c, bool only_excess)
+bool holding_free_excess_place(struct connection *c)
 {
     struct holders *holders = lock_holders(c);
 
-    if (!only_excess || holders_excess(holders) > 0)
+    if (holders_excess(holders) > 0)
         set_place(holders, &c->holding, false);
     pthread_mutex_unlock(&holders->lock);
     return !c->holding.has_place;
+}
+
+void holding_pass_place(struct connection *c, struct connection *heir)
+{
+    struct holders *holders = lock_holders(c);
+
+    /* In this order, holders_excess never reads a count that is too high. */
+    set_place(holders, &c->holding, false);
+    set_place(holders, &heir->holding, true);
+    pthread_mutex_unlock(&holders->lock);
 }
 
 bool connection_lacks_user(const struct connection *c)

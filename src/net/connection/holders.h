@@ -59,8 +59,10 @@ const struct holder *holder_of(const struct connection *c);
 void holding_take_place(struct connection *c);
 /* The same, but returns false if no place is free. */
 bool holding_take_free_place(struct connection *c);
-/* Frees the place of a connection that is about to be closed. With `only_excess`, it returns
- * false instead if the limit holds, so that two shards do not both evict for one arrival. */
-bool holding_free_place(struct connection *c, bool only_excess);
+/* These take the place of a connection that is about to be closed. The first returns false
+ * instead if the limit holds, so that two shards do not both evict for one arrival. The second
+ * gives the place to `heir` in the same step, so that no other shard can take it. */
+bool holding_free_excess_place(struct connection *c);
+void holding_pass_place(struct connection *c, struct connection *heir);
 
 #endif

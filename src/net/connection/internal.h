@@ -240,7 +240,6 @@ void shards_close_socket(struct shards *shards, int fd,
 
 /* ---- eviction.c ---- */
 
-void eviction_open(struct shards *shards);
 /* Call it before `len` is added to read_bytes. */
 void eviction_note_input(struct connection *c, size_t len);
 /* Returns for how long the socket has sent nothing, which includes its time in the listener's
@@ -251,11 +250,17 @@ bool connection_has_no_request(const struct connection *c);
 bool connection_is_evictable(const struct connection *c);
 /* The output of `drain`, such as a GOAWAY, is sent only if the socket accepts it at once. */
 void connection_evict(struct connection *c, enum eviction_reason reason);
-/* Closes one idle connection that has a place, or an idle health check, or returns false. */
-bool evict_idle_connection(struct shard *shard, enum connection_kind kind);
+/* Closes an idle health check, or returns false. */
+bool evict_health_check(struct shard *shard);
+/* Closes an idle connection of the same shard and gives its place to `newcomer`, or returns false. */
+bool evict_idle_for(struct connection *newcomer);
 /* If more places are taken than the limit allows, closes one client connection. Returns false
  * if it has closed none. */
 bool evict_excess_connection(struct shard *shard);
+
+/* ---- eviction_report.c ---- */
+
+void eviction_open(struct shards *shards);
 /* Each logs at most one line in ten seconds, for all shards. */
 void eviction_warn_of_limit(struct shard *shard);
 void eviction_warn_of_holder(struct connection *c);

@@ -26,10 +26,8 @@ static void note_refusal(struct connection *c)
  * it reconnects at once after any later close. Returns false if the arrival is a newcomer. */
 static bool settle_overdue(struct connection *c)
 {
-    if (evict_idle_connection(c->shard, CONNECTION_CLIENT)) {
-        holding_take_place(c);
+    if (evict_idle_for(c))
         return true;
-    }
     if (c->shard->now_ns >= c->holding.address->refusing_until_ns)
         return false;
     note_refusal(c);
@@ -93,9 +91,9 @@ static void review_newcomer(struct connection *c, bool *may_find_idle)
     enum newcomer_step step = newcomer_next_step(&facts);
 
     if (step != NEWCOMER_PLACED && facts.is_identified && *may_find_idle) {
-        *may_find_idle = evict_idle_connection(c->shard, CONNECTION_CLIENT);
+        *may_find_idle = evict_idle_for(c);
         if (*may_find_idle)
-            step = NEWCOMER_PLACED;
+            return;
     }
     if (step == NEWCOMER_PLACED)
         holding_take_place(c);

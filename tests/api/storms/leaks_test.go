@@ -279,7 +279,7 @@ func TestOneAddressKeepsItsConnections(t *testing.T) {
 		}
 		harness.Must(t, s.Signal(syscall.SIGSTOP))
 		conn := dial(t, s, watchRequest)
-		time.Sleep(2200 * time.Millisecond)
+		time.Sleep(1200 * time.Millisecond)
 		harness.Must(t, s.Signal(syscall.SIGCONT))
 		response, _ := io.ReadAll(conn)
 		return len(response) == 0

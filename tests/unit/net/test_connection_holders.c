@@ -119,7 +119,7 @@ static void await_closed(int from, int to, int want)
     assert_int_equal(count_closed(from, to), want);
 }
 
-/* Also shows that the shards have had a second to close any other connection. */
+/* Also shows that the shards have had time to close any other connection. */
 static void expect_refusal(char call)
 {
     int newcomer = dial(call);

@@ -79,15 +79,15 @@ static void test_newcomer_steps(void **state)
         /* It may still turn out to be the largest holder's. */
         {HOLDER_SMALL, IDLE, 5000, 9999, NEWCOMER_WAITS},
         {HOLDER_SMALL, 0, 0, 10000, NEWCOMER_REFUSED},
-        {HOLDER_LARGEST, IDENTIFIED | STREAM, 0, 999, NEWCOMER_WAITS},
-        {HOLDER_LARGEST, IDENTIFIED | STREAM, 0, 1000, NEWCOMER_REFUSED},
-        {HOLDER_LARGE, IDENTIFIED | STREAM, 1000, 0, NEWCOMER_REFUSED},
+        {HOLDER_LARGEST, IDENTIFIED | STREAM, 0, 499, NEWCOMER_WAITS},
+        {HOLDER_LARGEST, IDENTIFIED | STREAM, 0, 500, NEWCOMER_REFUSED},
+        {HOLDER_LARGE, IDENTIFIED | STREAM, 500, 0, NEWCOMER_REFUSED},
         /* Unary calls complete, even after a long wait. */
         {HOLDER_LARGEST, IDENTIFIED, 1000, 9999, NEWCOMER_WAITS},
         {HOLDER_LARGEST, IDENTIFIED, 0, 10000, NEWCOMER_REFUSED},
         {HOLDER_LARGEST, IDENTIFIED | IDLE, 1000, 249, NEWCOMER_WAITS},
         {HOLDER_LARGEST, IDENTIFIED | IDLE, 1000, 250, NEWCOMER_REFUSED},
-        {HOLDER_LARGEST, IDLE, 0, 999, NEWCOMER_WAITS},
+        {HOLDER_LARGEST, IDLE, 0, 499, NEWCOMER_WAITS},
     };
 
     (void)state;
@@ -103,8 +103,8 @@ static void test_newcomer_steps(void **state)
         if (newcomer_next_step(&facts) != cases[i].step)
             fail_msg("case %zu", i);
     }
-    assert_false(newcomer_is_overdue(1999 * NS_PER_MS));
-    assert_true(newcomer_is_overdue(2000 * NS_PER_MS));
+    assert_false(newcomer_is_overdue(999 * NS_PER_MS));
+    assert_true(newcomer_is_overdue(1000 * NS_PER_MS));
 }
 
 int main(void)
