@@ -156,7 +156,7 @@ chorad_group(api)
 chorad_module(services_call grpc trace node DIR services/call
   HEADERS services/call.h services/access.h services/closed.h services/config.h
     services/service_limits.h services/phases.h services/access_guard.h
-    services/report.h)
+    services/report.h services/recent_use.h)
 chorad_module(services_trace services_call DIR services/trace HEADERS services/spans.h)
 chorad_module(services_changes services_call DIR services/changes
   HEADERS services/changes.h services/range_index.h)
@@ -166,7 +166,7 @@ chorad_module(services_lease services_call DIR services/lease HEADERS services/l
 chorad_module(services_lock services_changes DIR services/lock HEADERS services/lock.h)
 chorad_module(services_auth services_call PkgConfig::OPENSSL
   DIR services/auth HEADERS services/auth.h)
-chorad_module(services_admin services_call snapshot PkgConfig::OPENSSL
+chorad_module(services_admin services_watch services_lease snapshot PkgConfig::OPENSSL
   DIR services/admin HEADERS services/admin.h)
 chorad_module(services_redirection services_kv services_watch services_admin
   DIR services/redirection HEADERS services/redirection.h)

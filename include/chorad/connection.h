@@ -267,6 +267,21 @@ void connection_set_user(struct connection *connection, struct bytes user);
 void connection_note_call(struct connection *connection, bool lasts,
                           bool has_users);
 
+/* Returns the connection's user or address, or nothing if it has none. The connection owns it. */
+struct bytes connection_holder_name(const struct connection *connection,
+                                    enum holder_kind kind);
+
+struct connection_totals {
+    size_t open;
+    size_t max; /* 0: no limit */
+};
+typedef void (*holder_visit_cb)(void *arg, enum holder_kind kind,
+                                struct bytes name, size_t connections);
+/* Calls `visit` for each user and each address that has a connection on any shard. A connection
+ * with a user counts for both. No connection can open or close meanwhile. Any thread. */
+struct connection_totals shard_visit_holders(struct shard *shard,
+                                             holder_visit_cb visit, void *arg);
+
 /* Schedules `output` for this loop iteration, or for when a blocked socket
  * becomes writable. */
 void connection_want_output(struct connection *connection);

@@ -144,6 +144,39 @@ struct doctor_list {
 /* A member's list is steady once this many consecutive samples are equal. */
 #define DOCTOR_LIST_SAMPLES 3
 
+/* proto/chorad_clients.proto describes these counts. */
+enum doctor_client_count {
+    CLIENT_CONNECTIONS,
+    CLIENT_WATCHERS,
+    CLIENT_KEEP_ALIVES,
+    CLIENT_GRANTS,
+    CLIENT_LONG_GRANTS,
+    CLIENT_LARGE_TXN_BYTES,
+    CLIENT_FAILED_TXN_BYTES,
+    DOCTOR_CLIENT_COUNTS
+};
+
+/* A user or an address. */
+struct doctor_client {
+    const char *name; /* borrowed and printable */
+    bool is_user;
+    double counts[DOCTOR_CLIENT_COUNTS];
+};
+
+#define DOCTOR_CLIENTS_MAX 100
+
+/* What chorad.Clients/Top has reported. It stays zero if the member was not asked. */
+struct doctor_clients {
+    const struct doctor_client *entries; /* borrowed */
+    size_t count;
+    double connections;
+    double connection_limit; /* 0: none */
+    double keyless_leases;
+    double long_keyless_leases;
+    const char *skipped; /* a literal: why the member does not report them */
+    struct doctor_text error;
+};
+
 struct doctor_member {
     uint64_t id;
     struct doctor_text name;      /* "": it has never started */
@@ -185,6 +218,7 @@ struct doctor_member {
     /* In the units of the metrics; NAN: unknown. A quantile is a lower bound. */
     double facts[DOCTOR_FACT_COUNT];
     struct doctor_details details;
+    struct doctor_clients clients;
 };
 
 enum doctor_auth {

@@ -367,6 +367,19 @@ void rpc_redirect_streams(struct rpc_server *server);
 void rpc_visit_calls(struct rpc_server *server,
                      void (*visit)(struct rpc_call *call));
 
+/* The caller sets the first two fields. Both run on shards, one shard at a time. */
+struct rpc_stream_scan {
+    void (*visit)(struct rpc_stream_scan *scan, struct rpc_call *stream);
+    void (*done)(struct rpc_stream_scan *scan);
+    struct rpc_shard *shard;
+    struct loop_task task;
+};
+/* Calls `visit` for each open bidi stream of the server that has `call`, and then `done`. `visit`
+ * must not end a stream. `call` must stay open until then, which keeps the shards running.
+ * Any thread. */
+void rpc_scan_streams(const struct rpc_call *call,
+                      struct rpc_stream_scan *scan);
+
 /* Begins shutdown: sends GOAWAY, accepts no new calls, and ends streams with
  * "etcdserver: server stopped". Unary calls in flight continue. Returns at
  * once; any thread may call it. */

@@ -197,6 +197,15 @@ struct lease_info {
 int lessor_info(const struct lessor *lessor, int64_t id, uint64_t now_ns,
                 struct lease_info *info);
 
+/* A lease with at least this TTL outlasts a careless client by so much that such leases pile up. */
+#define LEASE_LONG_TTL_S 600
+struct keyless_leases {
+    uint64_t all;
+    uint64_t with_long_ttl;
+};
+/* Counts the leases that have no key. Above 20,000 leases, it extrapolates from that many. */
+struct keyless_leases lessor_count_keyless(const struct lessor *lessor);
+
 struct lease_end {
     int64_t id;
     uint64_t expiry_ns;

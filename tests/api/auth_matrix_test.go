@@ -359,9 +359,9 @@ func everyMethod(t *testing.T) []string {
 func TestAuthMatrix(t *testing.T) {
 	t.Parallel()
 	rows := matrixRows()
-	// etcd does not have these, so TestBackupNow and the packages space and audit check who may call them.
+	// etcd does not have these, so TestBackupNow and the packages space, audit and doctor check who may call them.
 	own := []string{"chorad.Backup/History", "chorad.Backup/Now", "chorad.Space/Usage",
-		"chorad.Members/Features", "chorad.Audit/Search"}
+		"chorad.Members/Features", "chorad.Audit/Search", "chorad.Clients/Top"}
 	for _, method := range everyMethod(t) {
 		if !slices.Contains(own, method) && !slices.ContainsFunc(rows, func(r matrixRow) bool {
 			return r.method == method

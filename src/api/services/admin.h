@@ -1,5 +1,5 @@
 /* Declares the services for operators: Cluster, Maintenance, Health, and chorad's
- * own Backup, Space, Members and Audit. */
+ * own Backup, Space, Members, Audit and Clients. */
 #ifndef CHORAD_SERVICES_ADMIN_H
 #define CHORAD_SERVICES_ADMIN_H
 
@@ -12,6 +12,7 @@ extern const struct rpc_service service_backup;
 extern const struct rpc_service service_space;
 extern const struct rpc_service service_members;
 extern const struct rpc_service service_audit;
+extern const struct rpc_service service_clients;
 
 /* The state of these services, shared by all shards. */
 struct admin_service;

@@ -58,6 +58,7 @@ struct admin_service;
 struct changes;
 struct pool;
 struct proposal_queue;
+struct recent_use;
 struct wait_queues;
 struct watch_shard;
 
@@ -80,6 +81,7 @@ struct services {
     struct metric_histogram *_Atomic took[SERVICE_TYPES][2];
     struct metric_histogram *_Atomic range_took[2];
     struct metric *slow_apply;
+    struct recent_use *recent_use;
     uint64_t tokens_renewed_ns; /* see call_renew_tokens */
     /* Each of these belongs to the service that uses it. */
     struct admin_service *admin;

@@ -10,6 +10,7 @@
 #include "services/kv.h"
 #include "services/lease.h"
 #include "services/lock.h"
+#include "services/recent_use.h"
 #include "services/redirection.h"
 #include "services/report.h"
 #include "services/spans.h"
@@ -18,13 +19,11 @@
 #include <stdlib.h>
 
 const struct rpc_service *const services_all[] = {
-    &service_kv,          &service_watch,
-    &service_lease,       &service_cluster,
-    &service_maintenance, &service_auth,
-    &service_health,      &service_lock,
-    &service_election,    &service_backup,
-    &service_space,       &service_members,
-    &service_audit,       NULL,
+    &service_kv,      &service_watch,       &service_lease,
+    &service_cluster, &service_maintenance, &service_auth,
+    &service_health,  &service_lock,        &service_election,
+    &service_backup,  &service_space,       &service_members,
+    &service_audit,   &service_clients,     NULL,
 };
 
 struct services *services_open(const struct services_config *config)
@@ -39,6 +38,7 @@ struct services *services_open(const struct services_config *config)
     services->space_limits = node_space_limits(config->node);
     services->passwords = password_pool_open();
     services->admin = admin_service_open();
+    services->recent_use = recent_use_open();
     list_init(&services->listings.waiting);
     list_init(&services->sorts.waiting);
     call_metrics_open(services);
@@ -60,6 +60,7 @@ void services_close(struct services *services)
     watches_close(services);
     changes_close_all(services);
     admin_service_close(services->admin);
+    recent_use_close(services->recent_use);
     pool_close(services->passwords);
     free(services);
 }

@@ -13,6 +13,9 @@ void watches_open(void);
 /* Frees the Watch state of all shards, once their threads have exited. */
 void watches_close(struct services *services);
 
+/* Returns the number of watchers of an open Watch stream. Call it on the stream's shard. */
+size_t watch_count_watchers(const struct rpc_call *call);
+
 /* Sends the progress notifications that are due. Call it on the main loop about ten
  * times per progress interval. */
 void watches_tick(struct services *services);

@@ -88,6 +88,7 @@ static void examine_members(struct collector *c)
         probe_hashes(c);
     probe_sample(c);
     probe_space(c);
+    probe_top_clients(c);
 }
 
 static int refuse_endpoint(const struct probe *probe, const char *advice,

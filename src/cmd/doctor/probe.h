@@ -33,7 +33,7 @@ struct collector {
     /* For each of the cluster's members, the entry that has led to it, or NULL. */
     const Etcdserverpb__Member *listed[DOCTOR_MEMBERS_MAX];
     struct arena arena;
-    struct arena *lists; /* has the entries of the members' own lists */
+    struct arena *lists; /* has the members' own lists, and their clients */
 };
 
 /* Connects and reads the status, once for each URL. NULL if there are too many. */
@@ -94,5 +94,6 @@ void probe_users(struct collector *c, struct probe *probe);
 void probe_hashes(struct collector *c);
 void probe_sample(struct collector *c);
 void probe_space(struct collector *c);
+void probe_top_clients(struct collector *c);
 
 #endif

@@ -402,6 +402,17 @@ void rule_memory(struct diagnosis *d);
 void rule_file_system(struct diagnosis *d);
 void rule_service(struct diagnosis *d);
 
+/* client_rules.c */
+void rule_held_by_clients(struct diagnosis *d);
+/* Returns `list`, which may be NULL, followed by: the user "NAME" (AMOUNT). */
+const char *client_list_add(struct diagnosis *d, const char *list,
+                            const struct doctor_client *client,
+                            const char *amount);
+
+/* client_write_rules.c */
+void rule_leaked_leases(struct diagnosis *d);
+void rule_failed_transactions(struct diagnosis *d);
+
 /* restart_rules.c */
 void rule_restart(struct diagnosis *d);
 void rule_settings_file(struct diagnosis *d);

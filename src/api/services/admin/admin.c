@@ -15,6 +15,7 @@ struct admin_service *admin_service_open(void)
     list_init(&admin->base_calls.waiting);
     list_init(&admin->usage_calls.waiting);
     list_init(&admin->feature_calls.waiting);
+    list_init(&admin->top_calls.waiting);
     for (size_t i = 0; i < AUDIT_CALLS_MAX; i++)
         list_init(&admin->audit_calls[i].waiting);
     CHECK(pthread_mutex_init(&admin->health_lock, NULL) == 0);

@@ -24,6 +24,7 @@ struct admin_service {
     struct job_slot base_calls;
     struct job_slot usage_calls;
     struct job_slot feature_calls;
+    struct job_slot top_calls;
     struct job_slot audit_calls[AUDIT_CALLS_MAX];
 };
 

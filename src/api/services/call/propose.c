@@ -11,6 +11,7 @@
 
 #include "services/access.h"
 #include "services/phases.h"
+#include "services/recent_use.h"
 
 #include "proposal_queue.h"
 
@@ -219,6 +220,8 @@ static void respond_proposal(struct call_proposal *p)
     size_t rest_len = request->rest != NULL ? request->rest->len : 0;
 
     call_record_write(call, request);
+    if (request->kind == REQUEST_TXN && request->err == 0)
+        recent_use_add_txn(call, request->revision != 0);
     if (rest_len > 0) {
         access_reply_remainder(call, NULL, &request->body, request->rest);
     } else if (request->err == 0) {

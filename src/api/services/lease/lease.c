@@ -5,6 +5,7 @@
 
 #include "keepalive.h"
 #include "services/access.h"
+#include "services/recent_use.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/pb.h"
@@ -33,6 +34,7 @@ static void open_grant(struct rpc_call *call)
         !call_within_quota(call, REQUEST_LEASE_COST, open_grant) ||
         !call_require_user(call))
         return;
+    recent_use_add_grant(call, req->ttl);
     call_propose(call, SERVICE_LEASE_GRANT, REQUEST_LEASE_GRANT,
                  req->id == 0 ? with_id(call, req) : call->request);
 }

@@ -38,7 +38,7 @@ static bool reads_local_data(const struct rpc_call *call)
     if (call->service == &service_kv)
         return kv_is_serializable_read(call);
     return is_method(call, "Snapshot") || is_method(call, "LeaseLeases") ||
-           call->service == &service_audit;
+           call->service == &service_audit || call->service == &service_clients;
 }
 
 /* Watches and membership changes wait for NODE_SERVING even if there is no

@@ -312,6 +312,13 @@ static void open_stream(struct rpc_call *call)
     call_end_if_leader_lost(call);
 }
 
+size_t watch_count_watchers(const struct rpc_call *call)
+{
+    const struct watch_stream *stream = call->state;
+
+    return stream->watchers.n;
+}
+
 /* Schedules a scan for the watchers that fell behind while the stream was full,
  * and resumes reading requests. */
 static void stream_drained(struct rpc_call *call)
