@@ -133,6 +133,7 @@ static void test_largest_holder_pays(void **state)
     dial('g');
     while (fds_n < LIMIT)
         dial('B');
+    usleep(1100000); /* the grace period of the idle connection */
     expect_refusal('B');
     assert_true(shards_refuse_newcomers(shards));
     assert_int_equal(count_closed(0, LIMIT), 0);
