@@ -340,6 +340,11 @@ static inline struct mvcc_usage mvcc_total_usage(struct mvcc *mvcc)
     return mvcc_usage(mvcc, bytes_of("", 0), bytes_of("", 0));
 }
 
+/* As mvcc_usage, but for a range with fewer than `min_bytes` it may return no usage, which is
+ * faster. */
+struct mvcc_usage mvcc_usage_if_large(struct mvcc *mvcc, struct bytes key,
+                                      struct bytes end, uint64_t min_bytes);
+
 /* Appends the first key with which the usage of the keys from `from` on reaches `bytes`, which
  * must be from 1 to INT64_MAX. Returns false if those keys have fewer bytes. */
 bool mvcc_key_at_bytes(struct mvcc *mvcc, struct bytes from, uint64_t bytes,

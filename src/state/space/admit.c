@@ -24,7 +24,7 @@ static uint64_t record_bytes(const struct space_limits *limits,
     if (put->keeps_value) {
         const struct limited_folder only_key = {put->key, put->key.len};
 
-        bytes = limited_folder_usage(limits->mvcc, only_key).live_bytes;
+        bytes = limited_folder_usage(limits->mvcc, only_key, 0).live_bytes;
     }
     return bytes + RECORD_FIELDS_BYTES;
 }
@@ -79,6 +79,7 @@ static int check_folder_limit(const struct admission *a,
 {
     struct space_limit limit = {.limit_bytes = entry->folder_limit_bytes,
                                 .inherited_len = entry->prefix.len};
+    const uint64_t full_bytes = nearly_full_bytes(limit.limit_bytes);
     struct limited_folder folder;
     struct mvcc_usage usage;
     uint64_t bytes = 0;
@@ -92,8 +93,10 @@ static int check_folder_limit(const struct admission *a,
     for (const struct space_put *put = a->put;
          put < a->end && limited_folder_has(folder, put->key); put++)
         bytes += record_bytes(a->limits, put);
-    usage = limited_folder_usage(a->limits->mvcc, folder);
-    if (mvcc_usage_bytes(usage) >= nearly_full_bytes(limit.limit_bytes))
+    /* The exact usage matters only if the folder would be nearly full. */
+    usage = limited_folder_usage(a->limits->mvcc, folder,
+                                 bytes < full_bytes ? full_bytes - bytes : 0);
+    if (mvcc_usage_bytes(usage) >= full_bytes)
         space_limits_track(a->limits, folder, 0);
     limit.prefix = folder.name;
     return check_room(a, limit, usage, bytes);

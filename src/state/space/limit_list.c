@@ -88,7 +88,7 @@ static struct space_limit inherited_limit(const struct listing *l,
         .prefix = folder.name,
         .limit_bytes = inherited_bytes(l->limits, folder),
         .used_bytes =
-            mvcc_usage_bytes(limited_folder_usage(l->limits->mvcc, folder)),
+            mvcc_usage_bytes(limited_folder_usage(l->limits->mvcc, folder, 0)),
         .inherited_len = folder.prefix_len};
 }
 

@@ -41,14 +41,15 @@ static struct bytes end_of_folder(struct limited_folder folder, uint8_t *room)
 
 /* This runs for every put, so a usual name needs no allocation. */
 struct mvcc_usage limited_folder_usage(struct mvcc *mvcc,
-                                       struct limited_folder folder)
+                                       struct limited_folder folder,
+                                       uint64_t min_bytes)
 {
     uint8_t small[256];
     uint8_t *room = folder.name.len < sizeof(small)
                         ? small
                         : mem_alloc(folder.name.len + 1);
-    struct mvcc_usage usage =
-        mvcc_usage(mvcc, folder.name, end_of_folder(folder, room));
+    struct mvcc_usage usage = mvcc_usage_if_large(
+        mvcc, folder.name, end_of_folder(folder, room), min_bytes);
 
     if (room != small)
         free(room);
@@ -68,7 +69,8 @@ void limited_folders_search(struct mvcc *mvcc,
            bytes_has_prefix(bytes_of(key.data, key.len), search->start)) {
         struct limited_folder folder =
             limited_folder_of(bytes_of(key.data, key.len), search->prefix_len);
-        struct mvcc_usage usage = limited_folder_usage(mvcc, folder);
+        struct mvcc_usage usage =
+            limited_folder_usage(mvcc, folder, search->min_bytes);
 
         if (mvcc_usage_bytes(usage) >= search->min_bytes)
             search->visit(search->arg, folder, usage);

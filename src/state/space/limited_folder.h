@@ -15,8 +15,10 @@ struct limited_folder limited_folder_of(struct bytes key, size_t prefix_len);
 bool limited_folder_is_key(struct limited_folder folder);
 bool limited_folder_has(struct limited_folder folder, struct bytes key);
 
+/* As mvcc_usage_if_large. */
 struct mvcc_usage limited_folder_usage(struct mvcc *mvcc,
-                                       struct limited_folder folder);
+                                       struct limited_folder folder,
+                                       uint64_t min_bytes);
 
 struct folder_search {
     struct bytes start; /* of the names; it has no separator after the prefix */

@@ -84,9 +84,9 @@ void index_build_drop(struct index_build *build);
 size_t index_count(const struct index *index, struct bytes key,
                    struct bytes end);
 
-/* Returns the usage of such a range. */
+/* Returns the usage of such a range, or possibly none if it has fewer than `min_bytes`. */
 struct mvcc_usage index_usage(const struct index *index, struct bytes key,
-                              struct bytes end);
+                              struct bytes end, uint64_t min_bytes);
 /* As mvcc_key_at_bytes. */
 bool index_key_at_bytes(const struct index *index, struct bytes from,
                         uint64_t bytes, struct buf *key);

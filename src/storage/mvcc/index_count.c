@@ -100,7 +100,8 @@ static unsigned slot_of_end(const struct index_node *node, unsigned first,
 /* Returns the usage of the keys in [key, end) below the node. An empty key and NULL end.data
  * leave that side open; any other bound must belong below the node. */
 static struct mvcc_usage usage_within(const struct index_node *node,
-                                      struct bytes key, struct bytes end)
+                                      struct bytes key, struct bytes end,
+                                      uint64_t min_bytes)
 {
     const struct bytes open = bytes_of(NULL, 0);
     struct mvcc_usage sum;
@@ -114,24 +115,27 @@ static struct mvcc_usage usage_within(const struct index_node *node,
     if (node->is_leaf)
         return usage_of_slots(node, first, last);
     if (first == last)
-        return usage_within(child_in_slot(node, first), key, end);
+        return mvcc_usage_bytes(slot_usage(node, first)) < min_bytes
+                   ? (struct mvcc_usage){0}
+                   : usage_within(child_in_slot(node, first), key, end,
+                                  min_bytes);
     sum =
         usage_of_slots(node, first + (key.len > 0), last + (end.data == NULL));
     if (key.len > 0)
         mvcc_usage_add(&sum,
-                       usage_within(child_in_slot(node, first), key, open));
+                       usage_within(child_in_slot(node, first), key, open, 0));
     if (end.data != NULL)
         mvcc_usage_add(&sum,
-                       usage_within(child_in_slot(node, last), open, end));
+                       usage_within(child_in_slot(node, last), open, end, 0));
     return sum;
 }
 
 struct mvcc_usage index_usage(const struct index *index, struct bytes key,
-                              struct bytes end)
+                              struct bytes end, uint64_t min_bytes)
 {
     if (end.data != NULL && bytes_cmp(end, key) <= 0)
         return (struct mvcc_usage){0};
-    return usage_within(index->root, key, end);
+    return usage_within(index->root, key, end, min_bytes);
 }
 
 bool index_key_at_bytes(const struct index *index, struct bytes from,
@@ -142,7 +146,7 @@ bool index_key_at_bytes(const struct index *index, struct bytes from,
     unsigned at;
 
     if (from.len > 0)
-        bytes += mvcc_usage_bytes(usage_within(node, bytes_of("", 0), from));
+        bytes += mvcc_usage_bytes(usage_within(node, bytes_of("", 0), from, 0));
     for (;; node = child_in_slot(node, at)) {
         for (at = 0; at < node->len; at++) {
             uint64_t of_slot = mvcc_usage_bytes(slot_usage(node, at));

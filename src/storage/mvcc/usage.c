@@ -20,15 +20,21 @@ static struct bytes index_end(struct bytes end)
     return range_bounds(end, &bound) ? bound : bytes_of(NULL, 0);
 }
 
-struct mvcc_usage mvcc_usage(struct mvcc *mvcc, struct bytes key,
-                             struct bytes end)
+struct mvcc_usage mvcc_usage_if_large(struct mvcc *mvcc, struct bytes key,
+                                      struct bytes end, uint64_t min_bytes)
 {
     struct mvcc_usage usage;
 
     pthread_rwlock_rdlock(&mvcc->lock);
-    usage = index_usage(&mvcc->index, key, index_end(end));
+    usage = index_usage(&mvcc->index, key, index_end(end), min_bytes);
     pthread_rwlock_unlock(&mvcc->lock);
     return usage;
+}
+
+struct mvcc_usage mvcc_usage(struct mvcc *mvcc, struct bytes key,
+                             struct bytes end)
+{
+    return mvcc_usage_if_large(mvcc, key, end, 0);
 }
 
 bool mvcc_key_at_bytes(struct mvcc *mvcc, struct bytes from, uint64_t bytes,

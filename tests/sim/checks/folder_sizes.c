@@ -60,7 +60,8 @@ bool folder_sizes_match(struct mvcc *mvcc, const struct stored_key *keys,
     for (const struct stored_key *at = keys; at < keys + n;) {
         struct mvcc_usage sum;
         struct limited_folder folder = {recount_folder(&at, keys + n, &sum), 0};
-        struct mvcc_usage measured = limited_folder_usage(mvcc, folder);
+        struct mvcc_usage measured =
+            limited_folder_usage(mvcc, folder, mvcc_usage_bytes(sum));
 
         matches &= memcmp(&measured, &sum, sizeof(sum)) == 0;
         if (mvcc_usage_bytes(sum) >= search.min_bytes)

@@ -72,13 +72,13 @@ static void recount_index(const struct life *life, const struct index *index)
         key.len = 0;
         index_key(&cursor, &key);
         if (n % 16 == 1)
-            expect_usage(life, "the keys before one",
-                         index_usage(index, none, bytes_of(key.data, key.len)),
-                         sum);
+            expect_usage(
+                life, "the keys before one",
+                index_usage(index, none, bytes_of(key.data, key.len), 0), sum);
         mvcc_usage_add(&sum, recount_item(item, bytes_of(key.data, key.len)));
     }
-    expect_usage(life, "its index", index_usage(index, none, bytes_of(NULL, 0)),
-                 sum);
+    expect_usage(life, "its index",
+                 index_usage(index, none, bytes_of(NULL, 0), 0), sum);
     buf_close(&key);
 }
 

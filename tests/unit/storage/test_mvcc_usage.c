@@ -86,6 +86,9 @@ static void check_ranges(struct kv *kv, struct prng *prng)
         for (unsigned i = from; i < to; i++)
             mvcc_usage_add(&want, recounted[i]);
         assert_usage(mvcc_usage(kv->mvcc, range.key, range.end), want);
+        assert_usage(mvcc_usage_if_large(kv->mvcc, range.key, range.end,
+                                         mvcc_usage_bytes(want)),
+                     want);
         assert_int_equal(
             mvcc_visit_usage(kv->reader, &range, add_visited, &visited), 0);
         assert_usage(visited, want);
