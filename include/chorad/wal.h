@@ -60,8 +60,8 @@
  *    pages, so every later call returns the same error, and the member must
  *    stop.
  * 5. One thread at a time uses a `struct wal`, except that any thread may call
- *    wal_release, wal_next_release, wal_hold, wal_purge, wal_purged_before and
- *    wal_scrub concurrently. */
+ *    wal_release, wal_next_release, wal_unreleased_segments, wal_hold, wal_purge,
+ *    wal_purged_before and wal_scrub concurrently. */
 #ifndef CHORAD_WAL_H
 #define CHORAD_WAL_H
 
@@ -302,6 +302,9 @@ void wal_release(struct wal *wal, uint64_t index);
  * has never had more segments. */
 uint64_t wal_next_release(struct wal *wal, size_t max_segments);
 
+/* Returns the number of segments that are not released. */
+size_t wal_unreleased_segments(struct wal *wal);
+
 /* Removes released segments, oldest first, while the directory has more than
  * `max_segments`; 0 disables purging. Truncates them gradually so as not to delay WAL
  * syncs, so call it on a worker thread. If wal_release releases another segment meanwhile,
@@ -309,8 +312,10 @@ uint64_t wal_next_release(struct wal *wal, size_t max_segments);
 int wal_purge(struct wal *wal, size_t max_segments, struct errmsg *msg);
 
 /* Makes wal_purge keep the segments with the entries from `index` on, or the newest of
- * them that together fit into `max_bytes`. Replaces the previous hold. */
-void wal_hold(struct wal *wal, uint64_t index, uint64_t max_bytes);
+ * them that together fit into `max_bytes`. With `uses_free_space`, they may instead take as
+ * many bytes as the disk still has free. Replaces the previous hold. */
+void wal_hold(struct wal *wal, uint64_t index, uint64_t max_bytes,
+              bool uses_free_space);
 
 /* Returns the index before which entries were purged; 0 if none were since
  * opening. */

@@ -79,6 +79,7 @@ struct wal {
     /* Any thread; see wal_hold. */
     _Atomic uint64_t hold_index;
     _Atomic uint64_t hold_bytes;
+    atomic_bool hold_uses_free_space;
     _Atomic uint64_t purged_before;
     /* A segment has been released since the last purge began. */
     atomic_bool purge_is_late;

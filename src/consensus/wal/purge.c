@@ -41,15 +41,37 @@ uint64_t wal_next_release(struct wal *wal, size_t max_segments)
     return index;
 }
 
-void wal_hold(struct wal *wal, uint64_t index, uint64_t max_bytes)
+size_t wal_unreleased_segments(struct wal *wal)
+{
+    size_t count;
+
+    CHECK(pthread_mutex_lock(&wal->lock) == 0);
+    count = wal->count;
+    CHECK(pthread_mutex_unlock(&wal->lock) == 0);
+    return count;
+}
+
+void wal_hold(struct wal *wal, uint64_t index, uint64_t max_bytes,
+              bool uses_free_space)
 {
     atomic_store(&wal->hold_index, index);
     atomic_store(&wal->hold_bytes, max_bytes);
+    atomic_store(&wal->hold_uses_free_space, uses_free_space);
 }
 
 uint64_t wal_purged_before(const struct wal *wal)
 {
     return atomic_load(&wal->purged_before);
+}
+
+static uint64_t bytes_to_hold(const struct wal *wal)
+{
+    uint64_t bytes = atomic_load(&wal->hold_bytes);
+    uint64_t free_bytes = atomic_load(&wal->hold_uses_free_space)
+                              ? file_free_bytes(wal->dir_fd)
+                              : 0;
+
+    return free_bytes > bytes && free_bytes != UINT64_MAX ? free_bytes : bytes;
 }
 
 /* Returns the position in `names` of the oldest segment that wal_hold keeps, or
@@ -59,7 +81,7 @@ static size_t first_held(const struct wal *wal, const struct wal_name *names,
                          size_t count)
 {
     uint64_t index = atomic_load(&wal->hold_index);
-    uint64_t left = atomic_load(&wal->hold_bytes);
+    uint64_t left = bytes_to_hold(wal);
     size_t first = count > 0 ? count - 1 : 0;
 
     while (left > 0 && first > 0 && names[first].index > index) {

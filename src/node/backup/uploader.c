@@ -111,11 +111,15 @@ int uploader_open(struct uploader **out, struct members *members,
 }
 
 /* Keeps the unshipped entries in the WAL. The last shipped entry is kept too,
- * because a new leader compares the newest segment with its WAL. */
+ * because a new leader compares the newest segment with its WAL. A burst of
+ * writes that merely outruns the uploads causes no gap while the disk has space. */
 static void hold_unshipped(struct uploader *u)
 {
+    bool is_uploading = engine_is_leader(u->engine) && u->planner.joined &&
+                        u->log_error.text[0] == '\0';
+
     wal_hold(engine_wal(u->engine), u->planner.progress.shipped,
-             u->settings.config->max_wal_bytes);
+             u->settings.config->max_wal_bytes, is_uploading);
 }
 
 void uploader_start(struct uploader *u, const char *wal_dir)

@@ -8,6 +8,9 @@
 
 #include "chorad/base/rare.h"
 
+/* With the files that precede a purge, this is the 1 GB that docs/sizing.md asks for. */
+#define TRIAL_SEGMENTS_MAX 12
+
 /* Returns the newest applied entry that a startup would not keep in memory, or that this
  * member has already freed. */
 static uint64_t last_unkept_entry(const struct snapshotter *snapshotter)
@@ -42,6 +45,14 @@ uint64_t snapshotter_trailing_index(const struct snapshotter *snapshotter)
     return index;
 }
 
+/* A record can end etcd's return to an imported directory, but a full disk would stop the member. */
+static bool spares_trial(struct snapshotter *snapshotter)
+{
+    return atomic_load(&snapshotter->etcd_return.is_possible) &&
+           wal_unreleased_segments(engine_wal(snapshotter->engine)) <=
+               TRIAL_SEGMENTS_MAX;
+}
+
 bool snapshotter_wal_is_large(struct snapshotter *snapshotter)
 {
     const struct engine *engine = snapshotter->engine;
@@ -52,10 +63,9 @@ bool snapshotter_wal_is_large(struct snapshotter *snapshotter)
     /* A recovery writes a record without releasing the segments before it. */
     if (releasing <= snapshotter->index)
         releasing = snapshotter->index + 1;
-    /* A record could end etcd's return to an imported directory. A replay of
-     * entries that are not in memory lacks the term for a record. */
+    /* A replay of entries that are not in memory lacks the term for a record. */
     if (engine_applied(engine) < releasing || engine_applied(engine) < freed ||
-        atomic_load(&snapshotter->etcd_return.is_possible))
+        spares_trial(snapshotter))
         return false;
     if (freed >= releasing)
         return true;

@@ -163,3 +163,37 @@ func TestTrialStillReturns(t *testing.T) {
 	s.Restart(t)
 	harness.RequireKey(t, s, "trial")
 }
+
+func TestTrialEndsBeforeTheDiskIsFull(t *testing.T) {
+	harness.ReleaseOnly(t)
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Binary: harness.Tool(t, "etcd")})
+	s.AwaitStorageVersion(t)
+	s.Shutdown(t)
+	s.SetBinary(harness.Chorad(t))
+	s.SetArgs(sizeOnly...)
+	s.Restart(t)
+	send(t, s, 850, failedSwap)
+	awaitPurge(t, s, 10)
+	s.AwaitLog(t, "renamed etcd's database, which is out of date")
+}
+
+// The leader has not failed to upload anything, so the limit for outages does not apply.
+func TestBurstLeavesNoGap(t *testing.T) {
+	t.Parallel()
+	dir := harness.TempDir(t)
+	s := harness.Start(t, harness.Options{Args: []string{"--backup-url=file://" + dir, "--backup-segment-interval=1h",
+		"--backup-max-wal-bytes=1000000", "--max-wals=1", "--snapshot-count=2"}})
+	harness.AwaitUpload(t, s, harness.UploadCaughtUp)
+	send(t, s, 6, failedSwap)
+	records := strings.Count(s.Log(), "saved snapshot record")
+	harness.Await(t, "two more records", func() bool {
+		harness.PutOnce(t, s, "after")
+		return strings.Count(s.Log(), "saved snapshot record") >= records+2
+	})
+	harness.Run(t, harness.Chorad(t), "backup", "now", "--endpoints", s.ClientURL, "--dial-timeout", harness.Patience().String(),
+		"--command-timeout", harness.Patience().String()).Expect(t, 0, "")
+	if status := harness.AwaitUpload(t, s, func(harness.UploadStatus) bool { return true }); status.Gaps != 0 {
+		t.Errorf("the backup has %d gaps", status.Gaps)
+	}
+}

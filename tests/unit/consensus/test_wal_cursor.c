@@ -130,13 +130,17 @@ static void a_hold_keeps_entries_up_to_its_limit(void **state)
 
     append_singly(f, 1, 200);
     wal_release(f->wal, 200);
-    wal_hold(f->wal, 70, 100 * SEGMENT_BYTES);
+    wal_hold(f->wal, 70, 100 * SEGMENT_BYTES, false);
     assert_int_equal(wal_purge(f->wal, 1, NULL), 0);
     assert_in_range(wal_purged_before(f->wal), 50, 70);
     assert_int_equal(read_one(f, 70, commit), 0);
     assert_int_equal(read_one(f, 40, commit), ERR_NOTFOUND);
 
-    wal_hold(f->wal, 70, 3 * SEGMENT_BYTES);
+    wal_hold(f->wal, 70, 3 * SEGMENT_BYTES, true);
+    assert_int_equal(wal_purge(f->wal, 1, NULL), 0);
+    assert_int_equal(read_one(f, 70, commit), 0);
+
+    wal_hold(f->wal, 70, 3 * SEGMENT_BYTES, false);
     assert_int_equal(wal_purge(f->wal, 1, NULL), 0);
     assert_in_range(wal_purged_before(f->wal), 140, 170);
     assert_int_equal(read_one(f, 70, commit), ERR_NOTFOUND);
