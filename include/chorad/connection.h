@@ -147,10 +147,6 @@ enum connection_kind {
  * Accept no further socket then. Any thread may call this. */
 bool shards_are_full(const struct shards *shards, enum connection_kind kind);
 
-/* Returns true if clients of a holder with by far the most connections have been refused in the
- * last few seconds. Any thread may call this. */
-bool shards_refuse_newcomers(const struct shards *shards);
-
 /* Serves a connected, non-blocking socket on the next shard, round-robin. Takes
  * ownership of `fd`. Any thread may call this. `protocol` and `arg` must
  * outlive the connection. */
@@ -258,6 +254,8 @@ void connection_note_progress(struct connection *connection);
 
 /* A connection's holder is its first user, or else its address without the port. */
 enum holder_kind { HOLDER_ADDRESS, HOLDER_USER };
+/* Returns that part of the result of connection_peer. */
+struct bytes holder_address_of(const char *peer);
 /* True if the connection counts for its address, and connection_set_user may be called. */
 bool connection_lacks_user(const struct connection *connection);
 /* The user must have been authenticated. */
@@ -266,6 +264,8 @@ void connection_set_user(struct connection *connection, struct bytes user);
  * length of time. `has_users`: authentication is enabled. */
 void connection_note_call(struct connection *connection, bool lasts,
                           bool has_users);
+/* Call it when a stream for lease renewals begins. Such a connection is the last to be displaced. */
+void connection_note_renewal(struct connection *connection);
 
 /* Returns the connection's user or address, or nothing if it has none. The connection owns it. */
 struct bytes connection_holder_name(const struct connection *connection,

@@ -85,9 +85,16 @@ static enum holder_rank rank_in(const struct place_counts *counts,
                : HOLDER_EVEN;
 }
 
-/* Returns the idle connection with the oldest input, or NULL. *quietest is then the largest
- * holder's connection with the oldest input, which spares those that renew leases. The
- * connections that the search passes over go to the front, so that the next one examines others. */
+static bool harms_less(const struct connection *a, const struct connection *b)
+{
+    if (a->holding.renews_leases != b->holding.renews_leases)
+        return b->holding.renews_leases;
+    return a->input_ns < b->input_ns;
+}
+
+/* Returns the idle connection with the oldest input, or NULL. *quietest is then the connection to
+ * displace, if there is one. The connections that the search passes over go to the front, so that
+ * the next one examines others. */
 static struct connection *find_idle(struct shard *shard,
                                     enum connection_kind kind,
                                     struct connection **quietest)
@@ -108,11 +115,12 @@ static struct connection *find_idle(struct shard *shard,
         if (c->aborted || (kind == CONNECTION_CLIENT && !c->holding.has_place))
             continue;
         rank = rank_in(&counts, c);
-        if (holder_loses_idle(rank, shard->now_ns - c->grace_from_ns) &&
+        if (holder_loses_idle(&counts, rank,
+                              shard->now_ns - c->grace_from_ns) &&
             connection_is_evictable(c))
             return c;
-        if (rank == HOLDER_LARGEST &&
-            (*quietest == NULL || c->input_ns < (*quietest)->input_ns))
+        if (holder_loses_active(&counts, rank, c->holding.renews_leases) &&
+            (*quietest == NULL || harms_less(c, *quietest)))
             *quietest = c;
     }
     return NULL;

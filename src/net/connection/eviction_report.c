@@ -35,8 +35,8 @@ void eviction_warn_of_limit(struct shard *shard)
     struct shards *shards = shard->shards;
 
     if (claim_warning(&shards->limit_warning_due_ns, shard->now_ns))
-        log_warn("client connections are at their limit; idle ones are "
-                 "closed, and new clients wait while none is idle",
+        log_warn("client connections are at their limit; idle ones are closed, "
+                 "and new clients may wait or be refused",
                  LOG_U64("max-connections", shards->config.max_connections),
                  LOG_STR("remedy", "raise the limit on open files, or find "
                                    "the client that leaks connections"));

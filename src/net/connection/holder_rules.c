@@ -6,6 +6,9 @@
 /* Up to three equal holders reach the first share, and an even spread over four does not. */
 #define DOMINANT_PERCENT 30
 #define OUTLIER_PERCENT 10
+#define MONOPOLY_PERCENT 90
+/* An agent connects to every member, but renews its lease at only one. */
+#define FLEET_RENEWING_PERCENT 10
 /* A small holder keeps a connection that it uses now and then, but not an abandoned one. */
 #define SMALL_HOLDER_IDLE_NS NS_PER_MIN
 /* A client that reconnects at once is refused at most this often. */
@@ -49,9 +52,31 @@ bool holder_is_large(enum holder_rank rank)
     return rank == HOLDER_LARGE || rank == HOLDER_LARGEST;
 }
 
-bool holder_loses_idle(enum holder_rank rank, uint64_t idle_ns)
+bool largest_holder_is_established(const struct place_counts *counts)
 {
-    return rank != HOLDER_SMALL || idle_ns >= SMALL_HOLDER_IDLE_NS;
+    if (100 * counts->largest_renewing <=
+            FLEET_RENEWING_PERCENT * counts->largest ||
+        100 * counts->largest >= MONOPOLY_PERCENT * counts->all)
+        return false;
+    return counts->largest_opened_ms / counts->largest <
+           (counts->all_opened_ms - counts->largest_opened_ms) /
+               (counts->all - counts->largest);
+}
+
+bool holder_loses_idle(const struct place_counts *counts, enum holder_rank rank,
+                       uint64_t idle_ns)
+{
+    return rank != HOLDER_SMALL || idle_ns >= SMALL_HOLDER_IDLE_NS ||
+           largest_holder_is_established(counts);
+}
+
+/* The client of a displaced connection may not get a new one, and would then lose its leases and
+ * its locks. */
+bool holder_loses_active(const struct place_counts *counts,
+                         enum holder_rank rank, bool renews_leases)
+{
+    return rank == HOLDER_LARGEST &&
+           !(renews_leases && largest_holder_is_established(counts));
 }
 
 /* A stream may never end, but its client resumes it. A unary call gets time to complete. */

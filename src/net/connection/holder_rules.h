@@ -23,8 +23,13 @@
 struct place_counts {
     size_t all;
     size_t largest; /* of one holder */
+    size_t
+        largest_renewing; /* those of its connections that have renewed leases */
     /* The sum of each holder's places squared. Holders below HOLDER_PLACES_MIN are left out. */
     uint64_t squares;
+    /* The sums of the times at which all connections, and those of the largest holder, were opened. */
+    uint64_t all_opened_ms;
+    uint64_t largest_opened_ms;
 };
 
 enum holder_rank {
@@ -38,8 +43,16 @@ enum holder_rank holder_rank_of(const struct place_counts *counts,
                                 size_t places);
 bool holder_is_large(enum holder_rank rank);
 
+/* Whether the largest holder renews leases, was there before the others grew, and leaves them a
+ * tenth of the places. It is then more likely a fleet beside a leaker than a leaker itself. */
+bool largest_holder_is_established(const struct place_counts *counts);
+
 /* Whether an idle connection, past its grace period, may be closed for another one. */
-bool holder_loses_idle(enum holder_rank rank, uint64_t idle_ns);
+bool holder_loses_idle(const struct place_counts *counts, enum holder_rank rank,
+                       uint64_t idle_ns);
+/* The same for a connection that is in use. */
+bool holder_loses_active(const struct place_counts *counts,
+                         enum holder_rank rank, bool renews_leases);
 
 struct newcomer_facts {
     enum holder_rank rank;

@@ -1,11 +1,12 @@
 /* Counts client connections and their places by holder. The lock is taken when a connection
- * opens, closes or gets its user, and never for a further request. */
+ * opens, closes, gets its user or first renews a lease, and never for a further request. */
 #include "holders.h"
 
 #include "internal.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -33,12 +34,17 @@ struct place_counts holders_count(struct holders *holders)
 
     pthread_mutex_lock(&holders->lock);
     counts.all = holders->places;
+    counts.all_opened_ms = holders->opened_ms;
     LIST_FOR_EACH (link, &holders->sizable) {
-        size_t places = container_of(link, struct holder, link)->places;
+        const struct holder *holder = container_of(link, struct holder, link);
+        size_t places = holder->places;
 
         counts.squares += (uint64_t)places * places;
-        if (places > counts.largest)
+        if (places > counts.largest) {
             counts.largest = places;
+            counts.largest_renewing = holder->renewing;
+            counts.largest_opened_ms = holder->opened_ms;
+        }
     }
     pthread_mutex_unlock(&holders->lock);
     return counts;
@@ -92,10 +98,16 @@ static void set_place(struct holders *holders, struct holding *holding,
     holding->has_place = has_place;
     if (has_place) {
         holders->places++;
+        holders->opened_ms += holding->opened_ms;
+        holder->opened_ms += holding->opened_ms;
+        holder->renewing += holding->renews_leases;
         if (++holder->places == HOLDER_PLACES_MIN)
             list_add(&holders->sizable, &holder->link);
     } else {
         holders->places--;
+        holders->opened_ms -= holding->opened_ms;
+        holder->opened_ms -= holding->opened_ms;
+        holder->renewing -= holding->renews_leases;
         if (holder->places-- == HOLDER_PLACES_MIN)
             list_remove(&holder->link);
     }
@@ -111,15 +123,20 @@ static struct holders *lock_holders(const struct connection *c)
     return holders;
 }
 
+struct bytes holder_address_of(const char *peer)
+{
+    const char *port = strrchr(peer, ':');
+
+    return bytes_of(peer, port != NULL ? (size_t)(port - peer) : strlen(peer));
+}
+
 void holding_open(struct connection *c)
 {
-    const char *peer = connection_peer(c);
-    const char *port = strrchr(peer, ':');
+    struct bytes address = holder_address_of(connection_peer(c));
     struct holders *holders = lock_holders(c);
 
-    c->holding.address = ref_holder(
-        holders, HOLDER_ADDRESS,
-        bytes_of(peer, port != NULL ? (size_t)(port - peer) : strlen(peer)));
+    c->holding.opened_ms = c->shard->now_ns / NS_PER_MS;
+    c->holding.address = ref_holder(holders, HOLDER_ADDRESS, address);
     pthread_mutex_unlock(&holders->lock);
 }
 
@@ -200,4 +217,18 @@ void connection_note_call(struct connection *c, bool lasts, bool has_users)
 {
     c->holding.has_stream |= lasts;
     c->holding.is_identified |= lasts || !has_users;
+}
+
+void connection_note_renewal(struct connection *c)
+{
+    bool has_place = c->holding.has_place;
+    struct holders *holders;
+
+    if (c->holding.renews_leases)
+        return;
+    holders = lock_holders(c);
+    set_place(holders, &c->holding, false);
+    c->holding.renews_leases = true;
+    set_place(holders, &c->holding, has_place);
+    pthread_mutex_unlock(&holders->lock);
 }

@@ -21,6 +21,9 @@ struct holder {
     struct top_name name;      /* its kind is an enum holder_kind */
     atomic_size_t connections; /* of an address: also those that have a user */
     atomic_size_t places;
+    /* These two are sums over its places, and need the lock. */
+    uint64_t opened_ms;
+    size_t renewing;
     /* Of an address: until when its overdue arrivals are closed; see newcomers.c. */
     _Atomic uint64_t refusing_until_ns;
     struct list link; /* in holders.sizable, from HOLDER_PLACES_MIN places */
@@ -31,6 +34,7 @@ struct holders {
     struct map by_name;
     struct list sizable;
     atomic_size_t places;
+    uint64_t opened_ms; /* the sum over all places */
     size_t places_max;
     uint64_t seed;
 };
@@ -39,9 +43,11 @@ struct holders {
 struct holding {
     struct holder *address;
     struct holder *user; /* NULL: none */
+    uint64_t opened_ms;
     bool has_place;
     bool is_identified; /* these two are as in struct newcomer_facts */
     bool has_stream;
+    bool renews_leases; /* it has opened a keep-alive stream */
 };
 
 void holders_init(struct holders *holders, size_t places_max);

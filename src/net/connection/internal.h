@@ -217,7 +217,6 @@ struct shards {
     atomic_uint next;
     struct connection_limit limits[CONNECTION_KINDS];
     struct holders holders;
-    _Atomic uint64_t refusing_until_ns; /* see shards_refuse_newcomers */
     _Atomic uint64_t limit_warning_due_ns;
     _Atomic uint64_t holder_warning_due_ns;
     struct metric *evicted[EVICTION_REASONS];

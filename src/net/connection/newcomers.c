@@ -1,23 +1,15 @@
 /* Gives each client connection a place, or keeps it as a newcomer until holder_rules.h decides. */
 #include "internal.h"
 
-#include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 
 /* For how long after a refusal more clients are expected from the same holder. */
 #define REFUSAL_MEMORY_NS (5 * NS_PER_S)
 
-bool shards_refuse_newcomers(const struct shards *shards)
-{
-    return clock_mono_ns() < shards->refusing_until_ns;
-}
-
 static void note_refusal(struct connection *c)
 {
-    uint64_t until_ns = c->shard->now_ns + REFUSAL_MEMORY_NS;
-
-    c->holding.address->refusing_until_ns = until_ns;
-    c->shard->shards->refusing_until_ns = until_ns;
+    c->holding.address->refusing_until_ns =
+        c->shard->now_ns + REFUSAL_MEMORY_NS;
 }
 
 /* An overdue arrival is not identified first, or every client in the backlog would wait longer

@@ -60,8 +60,6 @@ static const char *cause_of_waiting(struct server *server)
         return "TLS handshakes";
     if (are_clients_slow)
         return "slow TLS clients";
-    if (shards_refuse_newcomers(server->clients.shards))
-        return "the limit on open files";
     if (listeners_wait_ns(server->listeners) <= CLIENT_WAIT_LATE_NS)
         return NULL;
     return shards_are_full(server->clients.shards, CONNECTION_CLIENT)

@@ -237,6 +237,7 @@ func TestLeakerLocksOutOnlyItself(t *testing.T) {
 			n.leaker.s.AwaitLog(t, n.logged)
 			// Connections can be displaced at first, while most have not shown their user yet.
 			harness.Await(t, "refusals without a displaced connection", func() bool {
+				register(t, running) // an idle connection is kept for only a minute
 				displaced, enough := n.evictions(t, "displaced"), n.evictions(t, "refused")+crowd-connectionLimit
 				harness.Await(t, "many refusals", func() bool { return n.evictions(t, "refused") >= enough })
 				return n.evictions(t, "displaced") == displaced
@@ -264,13 +265,16 @@ func TestTwoLeakersMakeRoomForAFleet(t *testing.T) {
 	for i := range agents {
 		go (&app{s: n.leaker.s, from: fmt.Sprint("127.0.1.", i+1)}).client(t).Watch(t.Context(), "w")
 	}
-	harness.Await(t, "room for every agent", func() bool { return n.evictions(t, "displaced") >= agents })
+	harness.Await(t, "room for every agent", func() bool {
+		return n.evictions(t, "displaced")+n.evictions(t, "idle") >= agents
+	})
 }
 
 // All clients have one address, as behind a proxy. The member is frozen until its backlog is overdue.
 func TestOneAddressKeepsItsConnections(t *testing.T) {
 	t.Parallel()
-	s := harness.Start(t, harness.Options{Wrap: fewDescriptors})
+	n := byAddress(t)
+	s := n.leaker.s
 	requireOK(t, send(t, s.Endpoint, watchRequest, connectionLimit))
 	harness.Await(t, "a connection that is closed without a response", func() bool {
 		_, err := io.Copy(io.Discard, dial(t, s, watchRequest))
@@ -284,8 +288,56 @@ func TestOneAddressKeepsItsConnections(t *testing.T) {
 		response, _ := io.ReadAll(conn)
 		return len(response) == 0
 	})
-	s.AwaitLog(t, `"cause":"the limit on open files"`)
-	if displaced := harness.Metric(t, s, `chorad_client_connections_evicted_total{reason="displaced"}`); displaced > 0 {
-		t.Errorf("%v connections were closed for newcomers from their own address", displaced)
+	if displaced := n.evictions(t, "displaced"); displaced != 0 {
+		t.Errorf("%d connections were closed for newcomers from their own address", displaced)
 	}
+}
+
+// renewForever keeps a lease alive, and returns after the first renewal.
+func renewForever(t *testing.T, client *clientv3.Client) {
+	t.Helper()
+	harness.Await(t, "a renewal", func() bool {
+		lease, err := client.Grant(harness.Context(t), 600)
+		if err != nil {
+			return false
+		}
+		renewals, err := client.KeepAlive(t.Context(), lease.ID)
+		return err == nil && <-renewals != nil
+	})
+}
+
+// The fleet is behind one address, and has by far the most connections. Each leaker has few.
+func TestLeakersDoNotDisplaceARunningFleet(t *testing.T) {
+	t.Parallel()
+	n := byAddress(t)
+	for range connectionLimit * 3 / 4 {
+		renewForever(t, n.innocent.client(t))
+	}
+	for i := range crowd / 2 {
+		leakGatewayWatch(t, &app{s: n.leaker.s, from: fmt.Sprint("127.0.1.", i%20+1)})
+	}
+	n.leaker.s.AwaitLog(t, `"cause":"the limit on open files"`)
+	if displaced := n.evictions(t, "displaced"); displaced != 0 {
+		t.Errorf("the fleet has lost %d connections", displaced)
+	}
+}
+
+// A login shows no user yet, so it must not count for the newcomer's address.
+func TestLoginDoesNotDisplaceItsOwnUser(t *testing.T) {
+	t.Parallel()
+	n := byToken(t)
+	for range crowd {
+		leakGatewayWatch(t, n.leaker)
+	}
+	n.leaker.s.AwaitLog(t, n.logged)
+	restarted := &app{s: n.leaker.s, from: "127.0.0.9"}
+	// Connections can be displaced at first, while most have not shown their user yet.
+	harness.Await(t, "a login without a displaced connection", func() bool {
+		displaced := n.evictions(t, "displaced")
+		conn := harness.Succeeds(restarted.dial(t.Context(), n.leaker.s.Endpoint))
+		defer conn.Close()
+		_, _ = io.WriteString(conn, restarted.post("auth/authenticate", `{"name":"leaker","password":"pw"}`))
+		response, _ := io.ReadAll(conn)
+		return strings.Contains(string(response), "token") && n.evictions(t, "displaced") == displaced
+	})
 }

@@ -135,7 +135,6 @@ static void test_largest_holder_pays(void **state)
         dial('B');
     usleep(1100000); /* the grace period of the idle connection */
     expect_refusal('B');
-    assert_true(shards_refuse_newcomers(shards));
     assert_int_equal(count_closed(0, LIMIT), 0);
     for (int i = 0; i < 4; i++)
         dial('G');
@@ -191,7 +190,6 @@ static void test_even_spread_keeps_its_streams(void **state)
         dial("ABCDEFGH"[fds_n % 8]);
     expect_refusal('z');
     assert_int_equal(count_closed(0, LIMIT + 8), 0);
-    assert_false(shards_refuse_newcomers(shards));
 }
 
 int main(void)

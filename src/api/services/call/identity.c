@@ -6,6 +6,8 @@
 #include "chorad/base/clock.h"
 #include "chorad/token_rules.h"
 
+#include <string.h>
+
 int call_identify(const struct rpc_call *call, struct auth_who *who)
 {
     struct auth *auth = services_of(call)->auth;
@@ -47,7 +49,12 @@ void call_identify_connection(const struct rpc_call *call)
     if (has_users && connection_lacks_user(connection) &&
         call_identify(call, &who) == 0 && who.len > 0)
         connection_set_user(connection, auth_name(&who));
-    connection_note_call(connection, rpc_call_lasts(call->method), has_users);
+    /* A login can be canceled like a lock, but it ends soon, and its connection's user is still to come. */
+    connection_note_call(connection,
+                         rpc_call_lasts(call->method) &&
+                             strcmp(call->service->name, "etcdserverpb.Auth") !=
+                                 0,
+                         has_users);
 }
 
 static bool require_who(struct rpc_call *call, bool root)

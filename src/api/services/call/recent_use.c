@@ -10,7 +10,6 @@
 
 #include <pthread.h>
 #include <stdlib.h>
-#include <string.h>
 
 #define LARGE_TXN_BYTES ((size_t)64 << 10)
 
@@ -55,15 +54,16 @@ static void add_recent_use(struct rpc_call *call, enum recent_measure first,
 {
     struct recent_use *use = services_of(call)->recent_use;
     const struct top_amounts amounts = {.of[TOP_BYTES] = amount};
-    const char *peer = rpc_peer(call);
-    const char *port = strrchr(peer, ':');
+
     struct top_name names[2];
     struct auth_who who;
     size_t n = 0;
 
-    top_name_set(
-        &names[n++], use->seed, HOLDER_ADDRESS,
-        bytes_of(peer, port != NULL ? (size_t)(port - peer) : strlen(peer)));
+    /* The address of a client that has disconnected is unknown. */
+    if (rpc_connection(call) == NULL)
+        return;
+    top_name_set(&names[n++], use->seed, HOLDER_ADDRESS,
+                 holder_address_of(rpc_peer(call)));
     if (call_identify(call, &who) == 0 && who.len > 0)
         top_name_set(&names[n++], use->seed, HOLDER_USER, auth_name(&who));
     pthread_mutex_lock(&use->lock);

@@ -264,6 +264,8 @@ void keepalive_open(struct rpc_call *call)
     k->cancel.run = run_cancel;
     k->cancelled.run = cancel_back;
     call->state = k;
+    if (rpc_connection(call) != NULL)
+        connection_note_renewal(rpc_connection(call));
 }
 
 static int read_lease_id(struct bytes message, int64_t *id)
