@@ -264,9 +264,12 @@ struct doctor_limit {
     struct doctor_text name; /* the prefix, as a word for a shell */
     double used_bytes;
     double limit_bytes;
+    double
+        refused_bytes; /* of a recent write that would still not fit; 0: none */
     bool is_for_each_folder; /* it has no usage of its own */
     bool is_inherited;       /* from such a limit */
     bool is_refusing;
+    bool is_one_key; /* it is inherited by a key that is in no folder */
 };
 
 /* The worst limits of one kind, worst first. */
@@ -400,7 +403,7 @@ void doctor_add_to_sample(struct doctor_sample *sample, size_t bytes);
 /* Whether a finding will name the largest prefixes. Call it after adding the members' facts. */
 bool doctor_is_short_of_space(const struct doctor_cluster *cluster);
 /* Records a limit if its prefix is nearly full or refuses writes, or if it is too high for the
- * space's quota. It sets the name. Each member may report the same limit. */
+ * space's quota. It sets `name` and `is_one_key`. Each member may report the same limit. */
 void doctor_add_limit(struct doctor_space *space, struct bytes prefix,
                       struct doctor_limit limit);
 

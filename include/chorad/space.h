@@ -132,6 +132,7 @@ struct space_limit {
     /* The limit leaves almost nothing, or too little for a write that this member has refused
      * in the last ten minutes. */
     bool is_refusing;
+    uint64_t refused_bytes; /* of that write, or 0 */
 };
 
 struct space_refusal {
@@ -141,9 +142,15 @@ struct space_refusal {
 };
 
 /* Checks puts that would be applied together, and sorts them. ERR_SPACE_LIMIT sets
- * `refusal`. */
+ * `refusal`. If one of their folders is nearly full, `nearly_full` is set to its limit. */
 int space_limits_admit(struct space_limits *limits, struct space_put *puts,
-                       size_t n, struct space_refusal *refusal);
+                       size_t n, struct space_refusal *refusal,
+                       struct space_limit *nearly_full);
+/* Gives a folder with an inherited limit its metrics, if a slot is free. `refused_bytes` is 0 if
+ * the write was admitted. */
+void space_limits_track(struct space_limits *limits,
+                        const struct space_limit *limit,
+                        uint64_t refused_bytes);
 /* Counts and logs a refusal, and returns its text for the client, which the caller frees. If a
  * compaction could free enough, it no longer waits for slow watchers. */
 char *space_limits_report(struct space_limits *limits,
@@ -174,9 +181,10 @@ struct space_limit_list {
 };
 
 /* Lists the limits that apply to any key with `prefix`. An inherited limit is listed if its
- * folder is nearly full, refuses writes, or has the whole prefix. The caller closes the list. */
+ * folder is nearly full, refuses writes, or has the whole prefix. The search for such folders
+ * measures at most `steps_max` of them. The caller closes the list. */
 void space_limits_list(struct space_limits *limits, struct bytes prefix,
-                       struct space_limit_list *list);
+                       size_t steps_max, struct space_limit_list *list);
 void space_limit_list_close(struct space_limit_list *list);
 
 #endif

@@ -29,6 +29,7 @@ struct census {
     size_t n;
     struct alarm alarms[CENSUS_ALARMS_MAX];
     size_t n_alarms;
+    size_t leases;
     uint64_t began_ms;     /* Unix time */
     uint64_t commit_index; /* this member's, when the poll began */
 };

@@ -89,6 +89,7 @@ static void inspect_members(struct job *job)
                                    census->alarms, CENSUS_ALARMS_MAX);
     if (census->n_alarms > CENSUS_ALARMS_MAX)
         census->n_alarms = CENSUS_ALARMS_MAX;
+    census->leases = lessor_count(node_lessor(node));
     census->commit_index = node_status(node).raft_index;
     census->began_ms = clock_wall_ns() / NS_PER_MS;
     inspect_self(job, census);

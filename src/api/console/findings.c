@@ -64,12 +64,25 @@ static void add_census_member(struct doctor_cluster *cluster,
     }
 }
 
+static void add_own_leases(struct doctor_space *space, struct node *node,
+                           size_t leases)
+{
+    const struct space_folders all = {.total =
+                                          mvcc_total_usage(node_mvcc(node))};
+
+    space->leases = (double)leases;
+    space->lease_bytes =
+        (double)space_remainder(node_mvcc(node), node_store(node), &all, leases)
+            .lease_bytes;
+}
+
 static void add_own_limits(struct doctor_space *space, struct node *node)
 {
     struct space_limit_list list;
 
     space->quota_bytes = (double)node_status(node).quota_bytes;
-    space_limits_list(node_space_limits(node), bytes_of("", 0), &list);
+    space_limits_list(node_space_limits(node), bytes_of("", 0),
+                      LIMIT_SEARCH_STEPS, &list);
     for (size_t i = 0; i < list.n; i++) {
         const struct space_limit *limit = &list.limits[i];
 
@@ -77,6 +90,7 @@ static void add_own_limits(struct doctor_space *space, struct node *node)
             space, limit->prefix,
             (struct doctor_limit){.used_bytes = (double)limit->used_bytes,
                                   .limit_bytes = (double)limit->limit_bytes,
+                                  .refused_bytes = (double)limit->refused_bytes,
                                   .is_inherited = limit->inherited_len > 0,
                                   .is_refusing = limit->is_refusing});
     }
@@ -106,6 +120,7 @@ void census_add_findings(struct job *job, const struct census *census)
         cluster->nospace_alarm |= census->alarms[i].type == ALARM_NOSPACE;
         cluster->corrupt_alarm |= census->alarms[i].type == ALARM_CORRUPT;
     }
+    add_own_leases(&cluster->space, job->console->config.node, census->leases);
     add_own_limits(&cluster->space, job->console->config.node);
     json_out_true(job->response, "managed", doctor_is_managed(cluster));
     (void)doctor_diagnose(cluster, json_out_object(job->response, "doctor"));

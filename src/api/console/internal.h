@@ -249,6 +249,8 @@ int member_lead_run(struct job *job);
 void admin_requests_stop(struct console *console);
 int space_run(struct job *job);
 void space_end(struct job *job);
+/* The search for full folders has no time slices, so this bounds it to about 10 ms. */
+#define LIMIT_SEARCH_STEPS 10000
 int limits_run(struct job *job);
 /* Adds "limits" and "folder_limits" to the response. */
 void json_out_limits(struct job *job, struct bytes prefix);

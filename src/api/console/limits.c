@@ -12,7 +12,7 @@ void json_out_limits(struct job *job, struct bytes prefix)
     struct space_limit_list list;
 
     space_limits_list(node_space_limits(job->console->config.node), prefix,
-                      &list);
+                      LIMIT_SEARCH_STEPS, &list);
     for (size_t i = 0; i < list.n; i++) {
         const struct space_limit *limit = &list.limits[i];
         struct json_object *row;

@@ -1,4 +1,4 @@
-/* Prints a diagnosis as text: the verdict, the findings, and what was not checked. */
+/* Prints a diagnosis as text: the verdict, the findings, the notes, and what was not checked. */
 #include "internal.h"
 
 /* More checks than this with one reason are counted instead of named. */
@@ -178,6 +178,14 @@ static void print_skipped(const struct json_object *skipped)
                      inapplicable);
 }
 
+static void print_notes(const struct json_object *notes)
+{
+    for (size_t i = 0; i < json_object_array_length(notes); i++)
+        (void)printf(
+            "%s  %s\n", i == 0 ? "\nFor information:\n" : "",
+            json_object_get_string(json_object_array_get_idx(notes, i)));
+}
+
 static void print_verdict(size_t findings, const struct json_object *skipped)
 {
     size_t count = json_object_array_length(skipped);
@@ -214,5 +222,6 @@ void doctor_print(const struct json_object *report)
     for (size_t i = 0; i < count; i++)
         if (!repeats_earlier(findings, i, have_same_cause))
             print_finding(findings, i);
+    print_notes(json_member(report, "notes", json_type_array));
     print_skipped(skipped);
 }

@@ -93,6 +93,7 @@ static void add_reported_limits(struct doctor_space *space,
             space, codec_bytes(limit->prefix),
             (struct doctor_limit){.used_bytes = (double)limit->used_bytes,
                                   .limit_bytes = (double)limit->limit_bytes,
+                                  .refused_bytes = (double)limit->refused_bytes,
                                   .is_inherited = limit->inherited,
                                   .is_refusing = limit->refusing});
     }

@@ -62,7 +62,8 @@ static void describe_full_folders(struct buf *out,
     if (limit->full_folders == 0)
         return;
     buf_printf(out,
-               " %" PRIu64 " %s at least 90%% of that already, and may refuse "
+               "\n%" PRIu64
+               " %s at least 90%% of the new limit already, and may refuse "
                "puts. For the names, run: chorad space %s",
                limit->full_folders,
                limit->full_folders == 1 ? "folder uses" : "folders use",
@@ -87,7 +88,8 @@ static void describe_kept_folder_limit(struct buf *out,
     const struct bytes prefix = change->target.prefix;
     size_t rest = prefix.len - limit->prefix.len;
     const uint8_t *slash = memchr(prefix.data + limit->prefix.len, '/', rest);
-    bool is_replaced = slash == prefix.data + prefix.len - 1;
+    bool is_replaced =
+        !change->target.is_each_folder && slash == prefix.data + prefix.len - 1;
 
     if (!change->removes &&
         (is_replaced || limit->limit_bytes >= change->limit_bytes))
@@ -99,9 +101,12 @@ static void describe_kept_folder_limit(struct buf *out,
     buf_printf(out, ".");
     if (rest == 0)
         buf_printf(out, " To change that limit, add --each.");
-    else if (!change->removes)
-        buf_printf(out, " To raise it for one folder, pass that folder with "
-                        "its final slash.");
+    else if (!change->removes && slash == NULL)
+        buf_printf(
+            out,
+            " The new limit is shared by all keys that begin with %s. To give "
+            "one folder a limit of its own, add its final slash.",
+            change->shown);
 }
 
 static void describe_limits_around(struct buf *out,
@@ -114,10 +119,10 @@ static void describe_limits_around(struct buf *out,
         const Chorad__FolderLimit *limit = usage->folder_limits[i];
         struct bytes prefix = codec_bytes(limit->prefix);
 
-        if (!target.is_each_folder && bytes_has_prefix(target.prefix, prefix))
-            describe_kept_folder_limit(out, change, limit);
-        else if (bytes_cmp(target.prefix, prefix) == 0)
+        if (target.is_each_folder && bytes_cmp(target.prefix, prefix) == 0)
             describe_full_folders(out, change, limit);
+        else if (bytes_has_prefix(target.prefix, prefix))
+            describe_kept_folder_limit(out, change, limit);
     }
     for (size_t i = 0; i < usage->n_limits && target.is_each_folder; i++)
         if (!usage->limits[i]->inherited &&

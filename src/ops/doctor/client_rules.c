@@ -8,8 +8,6 @@
 #define CONNECTIONS_OUTLIER_SHARE 0.1
 /* Of the limit, for a holder that is not a fleet of agents. */
 #define CONNECTIONS_SUSPECT 0.4
-#define CONNECTIONS_OUTLIER_MIN 1000
-#define CONNECTIONS_OF_OTHERS_MIN 100
 /* Linux gives an address about 28,000 ports, whatever the member's limit is. */
 #define CONNECTIONS_OF_ADDRESS_MAX 20000
 /* An agent connects to every member, but renews its lease at only one. */
@@ -65,12 +63,8 @@ static bool holds_too_many_connections(const struct doctor_clients *clients,
         return true;
     if (!client->is_user && held >= CONNECTIONS_OF_ADDRESS_MAX)
         return true;
-    if (client->counts[CLIENT_KEEP_ALIVES] >= FLEET_KEEP_ALIVE_SHARE * held)
-        return false;
-    if (limit > 0 && held >= CONNECTIONS_SUSPECT * limit)
-        return true;
-    return !client->is_user && held >= CONNECTIONS_OUTLIER_MIN &&
-           held >= 4 * rival && all - held >= CONNECTIONS_OF_OTHERS_MIN;
+    return limit > 0 && held >= CONNECTIONS_SUSPECT * limit &&
+           client->counts[CLIENT_KEEP_ALIVES] < FLEET_KEEP_ALIVE_SHARE * held;
 }
 
 static void report_connections(struct diagnosis *d,

@@ -3,7 +3,6 @@
 #include "internal.h"
 
 #include <math.h>
-#include <string.h>
 
 /* A healthy lease has a key, or belongs to a session on an open connection. A leak of short
  * leases ends by itself unless they are renewed, so it needs a higher count. */
@@ -16,61 +15,11 @@
 /* Writers that compete for a key fail often, but also succeed. */
 #define FAILED_TXN_SHARE 0.9
 
-static double count_in_cluster(const struct doctor_cluster *cluster,
-                               const struct doctor_client *client,
-                               enum doctor_client_count count)
-{
-    double sum = 0;
-
-    for (size_t m = 0; m < cluster->member_count; m++) {
-        const struct doctor_clients *clients = &cluster->members[m].clients;
-
-        for (size_t i = 0; i < clients->count; i++)
-            if (clients->entries[i].is_user == client->is_user &&
-                strcmp(clients->entries[i].name, client->name) == 0)
-                sum += clients->entries[i].counts[count];
-    }
-    return sum;
-}
-
-/* Returns the user, or the address, with the highest count if that is at least `least`. */
-static const struct doctor_client *top_in_cluster(
-    const struct doctor_cluster *cluster, bool is_user,
-    enum doctor_client_count count, double least)
-{
-    const struct doctor_client *top = NULL;
-
-    for (size_t m = 0; m < cluster->member_count; m++) {
-        const struct doctor_clients *clients = &cluster->members[m].clients;
-
-        for (size_t i = 0; i < clients->count; i++) {
-            const struct doctor_client *client = &clients->entries[i];
-            double sum = count_in_cluster(cluster, client, count);
-
-            if (client->is_user == is_user && sum >= least) {
-                top = client;
-                least = sum;
-            }
-        }
-    }
-    return top;
-}
-
 static const char *grants_sentence(struct diagnosis *d,
                                    enum doctor_client_count count)
 {
-    const char *list = NULL;
+    const char *list = clients_with_most(d, count, GRANTS_NAMED_MIN);
 
-    for (int is_user = 1; is_user >= 0; is_user--) {
-        const struct doctor_client *top =
-            top_in_cluster(d->cluster, is_user, count, GRANTS_NAMED_MIN);
-
-        if (top != NULL)
-            list = client_list_add(
-                d, list, top,
-                diagnosis_format(d, "%.0f",
-                                 count_in_cluster(d->cluster, top, count)));
-    }
     if (list == NULL)
         return "The running members have granted few such leases in the last "
                "hour, so their client is unknown.";
@@ -116,17 +65,18 @@ void rule_failed_transactions(struct diagnosis *d)
     const char *list = NULL;
 
     for (int is_user = 1; is_user >= 0; is_user--) {
-        const struct doctor_client *top =
-            top_in_cluster(d->cluster, is_user, CLIENT_FAILED_TXN_BYTES,
-                           FAILED_TXN_BYTES_WARNING);
+        const struct doctor_client *top = client_top_in_cluster(
+            d->cluster, is_user, CLIENT_FAILED_TXN_BYTES, NULL);
         double failed;
 
         if (top == NULL)
             continue;
-        failed = count_in_cluster(d->cluster, top, CLIENT_FAILED_TXN_BYTES);
-        if (failed >=
-            FAILED_TXN_SHARE *
-                count_in_cluster(d->cluster, top, CLIENT_LARGE_TXN_BYTES))
+        failed =
+            client_count_in_cluster(d->cluster, top, CLIENT_FAILED_TXN_BYTES);
+        if (failed >= FAILED_TXN_BYTES_WARNING &&
+            failed >= FAILED_TXN_SHARE *
+                          client_count_in_cluster(d->cluster, top,
+                                                  CLIENT_LARGE_TXN_BYTES))
             list = client_list_add(d, list, top, diagnosis_size(d, failed));
     }
     if (list == NULL)

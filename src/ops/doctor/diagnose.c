@@ -42,6 +42,7 @@ static const struct rule {
     {"clients", rule_held_by_clients, EACH_MEMBER | NEEDS_RUNNING},
     {"clients", rule_leaked_leases, NEEDS_RUNNING},
     {"clients", rule_failed_transactions, NEEDS_RUNNING},
+    {"clients", rule_largest_clients, NEEDS_RUNNING},
     {"memory", rule_memory, EACH_MEMBER | NEEDS_RUNNING},
     {"file-system", rule_file_system, EACH_MEMBER},
     {"service", rule_service, EACH_MEMBER},

@@ -15,6 +15,7 @@ struct diagnosis {
     const struct doctor_member *member; /* NULL: the whole cluster */
     struct json_object *findings[DOCTOR_CRITICAL + 1];
     struct json_object *skipped;
+    struct json_object *notes;
     bool incomplete;
     /* A member list is wrong. The other rules then give no commands, because they may
      * misjudge the members and the quorum. */
@@ -44,6 +45,8 @@ void diagnosis_report(struct diagnosis *d, struct finding finding);
 void diagnosis_fail(struct diagnosis *d, const char *reason);
 /* This kind of server or examination never supplies the facts for the check. */
 void diagnosis_skip(struct diagnosis *d, const char *reason);
+/* Records a sentence that is no problem, and so does not change the status. */
+void diagnosis_note(struct diagnosis *d, const char *text);
 /* Whether the member has the fact, or reports its settings. If not, these record why. */
 bool diagnosis_knows(struct diagnosis *d, enum doctor_fact fact);
 bool diagnosis_knows_settings(struct diagnosis *d);
@@ -385,6 +388,20 @@ void rule_compaction(struct diagnosis *d);
  * take much of the member's database, or "". `member` may be NULL. */
 const char *database_parts_sentence(struct diagnosis *d,
                                     const struct doctor_member *member);
+
+/* client_totals.c */
+void rule_largest_clients(struct diagnosis *d);
+double client_count_in_cluster(const struct doctor_cluster *cluster,
+                               const struct doctor_client *client,
+                               enum doctor_client_count count);
+/* Returns the user, or the address, with the highest count, or NULL. `except` may be NULL. */
+const struct doctor_client *client_top_in_cluster(
+    const struct doctor_cluster *cluster, bool is_user,
+    enum doctor_client_count count, const struct doctor_client *except);
+/* Lists the user and the address with the highest count, and any close second, if they have at
+ * least `least`, which is above 0. NULL: there is none. */
+const char *clients_with_most(struct diagnosis *d,
+                              enum doctor_client_count count, double least);
 
 /* limit_rules.c */
 void rule_space_limits(struct diagnosis *d);

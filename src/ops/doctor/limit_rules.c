@@ -55,33 +55,62 @@ void doctor_add_limit(struct doctor_space *space, struct bytes prefix,
     word = quote_shell_text(prefix);
     limit.name = doctor_text_of(word);
     free(word);
+    limit.is_one_key = limit.is_inherited && prefix.len > 0 &&
+                       prefix.data[prefix.len - 1] != '/';
     if (is_full)
         rank_limit(&space->full, &limit);
     if (is_too_high)
         rank_limit(&space->too_high, &limit);
 }
 
+static const char *describe_refusals(struct diagnosis *d,
+                                     const struct doctor_limit *limit)
+{
+    if (!limit->is_refusing)
+        return ". Puts that do not fit are refused.";
+    if (limit->refused_bytes == 0)
+        return ", and is refusing writes.";
+    return diagnosis_format(d, ", and is refusing writes of %s.",
+                            diagnosis_size(d, limit->refused_bytes));
+}
+
+/* A limit with a key's name would be shared by all keys that begin with that name. */
+static const char *remedy_for_limit(struct diagnosis *d,
+                                    const struct doctor_limit *limit)
+{
+    const char *name = limit->name.text;
+    const char *raise =
+        limit->is_one_key
+            ? "raise the limit of all such keys with \"chorad space limit "
+              "PREFIX SIZE --each\""
+            : diagnosis_format(
+                  d, "raise the limit with \"chorad space limit %s SIZE\"",
+                  name);
+
+    if (limit->refused_bytes > limit->limit_bytes)
+        return diagnosis_format(
+            d,
+            "Make the client write smaller values, or %s. The finding ends ten "
+            "minutes after the last such write.",
+            raise);
+    return diagnosis_format(d,
+                            "Run \"chorad space %s\" to see what fills it. "
+                            "Then delete keys and compact the history, or %s.",
+                            name, raise);
+}
+
 static void report_full_limit(struct diagnosis *d,
                               const struct doctor_limit *limit)
 {
-    const char *name = limit->name.text;
-
     diagnosis_report(
         d, (struct finding){
                DOCTOR_WARNING,
                diagnosis_format(d, "The prefix %s uses %s of its limit of %s%s",
-                                name, diagnosis_size(d, limit->used_bytes),
+                                limit->name.text,
+                                diagnosis_size(d, limit->used_bytes),
                                 diagnosis_size(d, limit->limit_bytes),
-                                limit->is_refusing
-                                    ? ", and is refusing writes."
-                                    : ". Puts that do not fit are refused."),
-               diagnosis_format(
-                   d,
-                   "Run \"chorad space %s\" to see what fills it. Then "
-                   "delete keys and compact the history, or raise the "
-                   "limit with \"chorad space limit %s SIZE\".",
-                   name, name),
-               NULL});
+                                describe_refusals(d, limit)),
+               remedy_for_limit(d, limit), NULL});
 }
 
 static void report_high_limit(struct diagnosis *d,

@@ -5,9 +5,8 @@
 
 #include <math.h>
 
-/* A finding omits the leases below this share of the database, and a prefix below this share of
- * the leases. */
-#define NEGLIGIBLE_SHARE 0.1
+/* A finding names no part of the database below this share. */
+#define NEGLIGIBLE_SHARE 0.05
 
 static bool piles_up_history(const struct doctor_member *member)
 {
@@ -29,14 +28,14 @@ bool doctor_is_short_of_space(const struct doctor_cluster *cluster)
     return cluster->nospace_alarm;
 }
 
-static const char *largest_prefixes_sentence(struct diagnosis *d)
+static const char *largest_prefixes_sentence(struct diagnosis *d,
+                                             double min_bytes)
 {
     const struct doctor_space *space = &d->cluster->space;
     size_t n = space->largest_count;
     const char *text;
 
-    while (n > 0 &&
-           space->largest[n - 1].bytes < NEGLIGIBLE_SHARE * space->lease_bytes)
+    while (n > 0 && space->largest[n - 1].bytes < min_bytes)
         n--;
     text = n > 1 ? " The largest prefixes are" : " The largest prefix is";
     for (size_t i = 0; i < n; i++)
@@ -51,13 +50,17 @@ const char *database_parts_sentence(struct diagnosis *d,
                                     const struct doctor_member *member)
 {
     const struct doctor_space *space = &d->cluster->space;
+    double min_bytes =
+        member != NULL
+            ? NEGLIGIBLE_SHARE * fmax(member->facts[DOCTOR_DB_SIZE], 0)
+            : 0;
+    const char *prefixes = largest_prefixes_sentence(d, min_bytes);
 
-    if (member == NULL || !(space->lease_bytes >
-                            NEGLIGIBLE_SHARE * member->facts[DOCTOR_DB_SIZE]))
-        return largest_prefixes_sentence(d);
-    return diagnosis_format(
-        d, " The %.0f leases take about %s.%s", space->leases,
-        diagnosis_size(d, space->lease_bytes), largest_prefixes_sentence(d));
+    if (space->lease_bytes <= min_bytes)
+        return prefixes;
+    return diagnosis_format(d, " The %.0f leases take about %s.%s",
+                            space->leases,
+                            diagnosis_size(d, space->lease_bytes), prefixes);
 }
 
 /* All members have the same history, so there is one finding. Near the quota, rule_quota

@@ -117,6 +117,11 @@ void diagnosis_skip(struct diagnosis *d, const char *reason)
     add_skipped(d, reason, false);
 }
 
+void diagnosis_note(struct diagnosis *d, const char *text)
+{
+    json_object_array_add(d->notes, json_object_new_string(text));
+}
+
 /* Records why the check cannot run without `metric`, and returns false. A
  * member that exports chorad_packaged_service, whatever its value, should have
  * `metric` too, so the check fails instead of being skipped. For metrics that
@@ -165,7 +170,8 @@ void diagnosis_open(struct diagnosis *d, const struct doctor_cluster *cluster)
         .cluster = cluster,
         .findings = {[DOCTOR_WARNING] = json_object_new_array(),
                      [DOCTOR_CRITICAL] = json_object_new_array()},
-        .skipped = json_object_new_array()};
+        .skipped = json_object_new_array(),
+        .notes = json_object_new_array()};
 }
 
 enum doctor_severity diagnosis_finish(struct diagnosis *d,
@@ -188,6 +194,7 @@ enum doctor_severity diagnosis_finish(struct diagnosis *d,
     add_text_field(out, "status", severity_names[worst]);
     json_object_object_add(out, "findings", all);
     json_object_object_add(out, "skipped", d->skipped);
+    json_object_object_add(out, "notes", d->notes);
     arena_close(&d->arena);
     return worst;
 }

@@ -14,6 +14,7 @@ struct admission {
     const struct space_put *end;
     struct bytes previous_key; /* empty at the first put */
     struct space_refusal *refusal;
+    struct space_limit *nearly_full;
 };
 
 static uint64_t record_bytes(const struct space_limits *limits,
@@ -96,9 +97,9 @@ static int check_folder_limit(const struct admission *a,
     /* The exact usage matters only if the folder would be nearly full. */
     usage = limited_folder_usage(a->limits->mvcc, folder,
                                  bytes < full_bytes ? full_bytes - bytes : 0);
-    if (mvcc_usage_bytes(usage) >= full_bytes)
-        space_limits_track(a->limits, folder, 0);
     limit.prefix = folder.name;
+    if (mvcc_usage_bytes(usage) >= full_bytes)
+        *a->nearly_full = limit;
     return check_room(a, limit, usage, bytes);
 }
 
@@ -123,9 +124,11 @@ static int compare_puts(const void *a, const void *b)
 }
 
 int space_limits_admit(struct space_limits *limits, struct space_put *puts,
-                       size_t n, struct space_refusal *refusal)
+                       size_t n, struct space_refusal *refusal,
+                       struct space_limit *nearly_full)
 {
-    struct admission a = {.limits = limits, .refusal = refusal};
+    struct admission a = {
+        .limits = limits, .refusal = refusal, .nearly_full = nearly_full};
     int err = 0;
 
     if (n > 1)

@@ -54,9 +54,6 @@ void space_limits_lock_table(struct space_limits *limits);
 
 /* refusal.c */
 bool refusal_is_recent(const struct refusal_record *refusals, uint64_t now_ns);
-/* Tracks the folder, if a slot is free. `refused_bytes` is 0 if it has admitted the write. */
-void space_limits_track(struct space_limits *limits,
-                        struct limited_folder folder, uint64_t refused_bytes);
 
 /* limit_list.c: lists all limits, but of the inherited ones only those of tracked folders. It
  * makes no search, so any thread may call it. */

@@ -16,6 +16,7 @@ struct listing {
     struct bytes prefix;
     struct space_limit_list *list;
     uint64_t now_ns;
+    size_t steps_left;
     size_t folders; /* that the searches have listed */
 };
 
@@ -39,12 +40,15 @@ static void add_listed_limit(struct listing *l, struct space_limit limit,
     if (needed > SPARE_BYTES_MIN)
         needed = SPARE_BYTES_MIN;
     if (refusals != NULL) {
+        uint64_t bytes = atomic_load(&refusals->last_bytes);
+
         limit.refusals = atomic_load(&refusals->count);
         if (refusal_is_recent(refusals, l->now_ns) &&
-            needed < atomic_load(&refusals->last_bytes))
-            needed = atomic_load(&refusals->last_bytes);
+            limit.used_bytes + bytes > limit.limit_bytes)
+            limit.refused_bytes = bytes;
     }
-    limit.is_refusing = limit.used_bytes + needed > limit.limit_bytes;
+    limit.is_refusing = limit.refused_bytes > 0 ||
+                        limit.used_bytes + needed > limit.limit_bytes;
     limit.prefix = copy_name(list, limit.prefix);
     list->limits =
         mem_grow(list->limits, &list->cap, list->n + 1, sizeof(limit));
@@ -153,7 +157,7 @@ static void list_full_folders(struct listing *l, struct bytes start,
         l->limits->mvcc,
         &(struct folder_search){start, rule->prefix.len,
                                 nearly_full_bytes(rule->limit_bytes),
-                                rank_full_folder, &ranking});
+                                &l->steps_left, rank_full_folder, &ranking});
     space_folders_end(&ranking.fullest);
     rule->full_folders = fullest->n + fullest->smaller_rows;
     for (size_t i = 0; i < fullest->n && l->folders < LISTED_FOLDERS_MAX;
@@ -227,9 +231,12 @@ void space_limits_list_tracked(struct space_limits *limits,
 }
 
 void space_limits_list(struct space_limits *limits, struct bytes prefix,
-                       struct space_limit_list *list)
+                       size_t steps_max, struct space_limit_list *list)
 {
-    struct listing l = {.limits = limits, .prefix = prefix, .list = list};
+    struct listing l = {.limits = limits,
+                        .prefix = prefix,
+                        .list = list,
+                        .steps_left = steps_max};
 
     list_without_search(&l);
     for (size_t i = 0; i < list->n_folder_limits; i++)

@@ -65,7 +65,8 @@ void limited_folders_search(struct mvcc *mvcc,
     struct buf key = {0};
     struct buf end = {0};
 
-    while (mvcc_key_at_bytes(mvcc, from, search->min_bytes, &key) &&
+    while (*search->steps_left > 0 &&
+           mvcc_key_at_bytes(mvcc, from, search->min_bytes, &key) &&
            bytes_has_prefix(bytes_of(key.data, key.len), search->start)) {
         struct limited_folder folder =
             limited_folder_of(bytes_of(key.data, key.len), search->prefix_len);
@@ -77,6 +78,7 @@ void limited_folders_search(struct mvcc *mvcc,
         buf_reserve(&end, folder.name.len + 1);
         from = end_of_folder(folder, end.data);
         key.len = 0;
+        --*search->steps_left;
     }
     buf_close(&key);
     buf_close(&end);

@@ -24,6 +24,7 @@ struct folder_search {
     struct bytes start; /* of the names; it has no separator after the prefix */
     size_t prefix_len;
     uint64_t min_bytes; /* from 1 to INT64_MAX */
+    size_t *steps_left; /* each measured folder takes one */
     void (*visit)(void *arg, struct limited_folder folder,
                   struct mvcc_usage usage);
     void *arg;

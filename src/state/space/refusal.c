@@ -61,8 +61,9 @@ static struct tracked_folder *claim_folder_slot(struct space_limits *limits,
 }
 
 void space_limits_track(struct space_limits *limits,
-                        struct limited_folder folder, uint64_t refused_bytes)
+                        const struct space_limit *limit, uint64_t refused_bytes)
 {
+    const struct limited_folder folder = {limit->prefix, limit->inherited_len};
     uint64_t now_ns = clock_mono_ns();
     struct tracked_folder *slot;
 
@@ -85,10 +86,7 @@ static void count_refusal(struct space_limits *limits,
     struct limit_entry *entry;
 
     if (limit->inherited_len > 0) {
-        space_limits_track(
-            limits,
-            (struct limited_folder){limit->prefix, limit->inherited_len},
-            refusal->added_bytes);
+        space_limits_track(limits, limit, refusal->added_bytes);
         return;
     }
     space_limits_lock_table(limits);

@@ -3,8 +3,8 @@
 
 #include "chorad/base/key_prefix.h"
 
-/* A lease's record has about 35 bytes in LMDB, in pages that are a little more than half full. */
-#define LEASE_STORED_BYTES 60
+/* A lease's record has about 35 bytes in LMDB, in pages that are between half and completely full. */
+#define LEASE_STORED_BYTES 50
 
 struct space_remainder space_remainder(struct mvcc *mvcc, struct store *store,
                                        const struct space_folders *folders,

@@ -67,6 +67,8 @@ func TestDoctorNamesLeakedLeases(t *testing.T) {
 		return err
 	})
 	requireNoFaultyClient(t, args...)
+	harness.RequireText(t, harness.RunChorad(t, harness.DoctorArgs(args...)...).Stdout,
+		"For information:\n  In the last hour, the most leases were granted to the address 127.0.0.8")
 	leaker := clientFrom(t, "127.0.0.7", "", cluster.Endpoints()[1:]...)
 	repeatCall(t, 150, func(ctx context.Context) error {
 		_, err := leaker.Grant(ctx, 3600)

@@ -34,11 +34,11 @@ func connect(t *testing.T, s *harness.Server) *clientv3.Client {
 func chorad(t *testing.T, s *harness.Server, args ...string) harness.Result {
 	t.Helper()
 	return harness.Run(t, harness.Chorad(t), append(args, "--endpoints", s.ClientURL,
-		"--command-timeout", harness.Patience().String())...)
+		"--dial-timeout", harness.Patience().String(), "--command-timeout", harness.Patience().String())...)
 }
 
 // limit repeats the command until every member has responded in time.
-func limit(t *testing.T, s *harness.Server, args ...string) {
+func limit(t *testing.T, s *harness.Server, args ...string) harness.Result {
 	t.Helper()
 	var result harness.Result
 	harness.Eventually(harness.Patience(), func() bool {
@@ -46,6 +46,7 @@ func limit(t *testing.T, s *harness.Server, args ...string) {
 		return result.Code != 3
 	})
 	result.Expect(t, 0, "limit")
+	return result
 }
 
 func put(t *testing.T, client *clientv3.Client, key string, bytes int) (revision int64, err error) {

@@ -220,6 +220,16 @@ func TestPermissions(t *testing.T) {
 	s.Etcdctl("--user", "app:secret", "lock", "/hidden/key", "true").Expect(t, 1, "permission denied")
 	harness.RequireText(t, get(t, s, "/metrics"), fmt.Sprintln(`chorad_space_refused_writes_total{prefix="/hidden/"}`, 0))
 
+	// A denied put does not put the name of a nearly full folder into the metrics.
+	s.Etcdctl("--user", "root:secret", "put", "/agents/secret/key", strings.Repeat("v", 9500)).Expect(t, 0, "")
+	limit(t, s, "/agents/", "10kB", "--each", "--user", "root:secret")
+	for user, isListed := range []bool{false, true} {
+		s.Etcdctl("--user", []string{"app:secret", "root:secret"}[user], "put", "/agents/secret/key", "v")
+		if strings.Contains(get(t, s, "/metrics"), "/agents/secret/") != isListed {
+			t.Errorf("the folder's series exists: %v, want %v", !isListed, isListed)
+		}
+	}
+
 	// An empty request of chorad.Members/Features, without credentials.
 	h := harness.DialH2(t, s.Endpoint)
 	h.Open(1, false, harness.GRPCHeaders("/chorad.Members/Features"))

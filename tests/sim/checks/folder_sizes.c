@@ -53,6 +53,7 @@ bool folder_sizes_match(struct mvcc *mvcc, const struct stored_key *keys,
     const struct folder_search search = {
         .start = bytes_of("", 0),
         .min_bytes = n > 0 ? mvcc_usage_bytes(keys[n / 2].usage) : 1,
+        .steps_left = &(size_t){SIZE_MAX},
         .visit = describe_folder,
         .arg = &found};
     bool matches = true;

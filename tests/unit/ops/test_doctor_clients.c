@@ -93,6 +93,9 @@ static void passes_fleets(void **state)
     add_connections(ADDRESS, 9000, 0);
     add_connections("127.0.0.1", 3, 0);
     EXPECT(NULL);
+    add_connections("10.0.0.8", 110, 0);
+    first->connections += 110;
+    EXPECT(NULL);
     /* Most agents are behind a NAT. */
     make_cluster(5000, 61290);
     add_connections(ADDRESS, 4000, 1300);
@@ -118,10 +121,6 @@ static void names_leaked_connections(void **state)
     EXPECT("The member has 410 client connections, and its limit is 1000. The "
            "most belong to the user \"bad\" (400) and the address " ADDRESS
            " (405).");
-    make_cluster(3000, 61290);
-    add_connections(ADDRESS, 1000, 1);
-    add_connections("10.0.0.8", 250, 250);
-    EXPECT("belong to the address " ADDRESS " (1000).");
     /* Leaked sessions look like a fleet, until they are very many or fill the member. */
     make_cluster(20000, 1e6);
     add_connections(ADDRESS, 20000, 20000);
@@ -166,7 +165,7 @@ static void names_leaked_leases(void **state)
         add_client(i, ADDRESS)[CLIENT_LONG_GRANTS] = 300;
     EXPECT("1010 leases with a TTL of 10 minutes or more have no key. In the "
            "last hour, the most leases with such a TTL were granted to the "
-           "address " ADDRESS " (900).");
+           "address " ADDRESS " (900) and the address 10.0.0.8 (500).");
     first->long_keyless_leases = 0;
     first->keyless_leases = 10010;
     EXPECT("were granted to the user \"agent\" (20000).");
@@ -194,6 +193,24 @@ static void names_failing_transactions(void **state)
     EXPECT("came from the address " ADDRESS " (80 MB).");
 }
 
+static void notes_the_largest_clients(void **state)
+{
+    struct json_object *report = json_object_new_object();
+
+    (void)state;
+    make_cluster(2020, 61290);
+    add_connections("10.0.0.8", 20, 20)[CLIENT_GRANTS] = 99;
+    add_connections(ADDRESS, 1000, 1000)[CLIENT_WATCHERS] = 5000;
+    add_client(1, ADDRESS)[CLIENT_CONNECTIONS] = 1000;
+    EXPECT(NULL);
+    (void)doctor_diagnose(&cluster, report);
+    assert_string_equal(
+        json_object_get_string(json_member(report, "notes", json_type_array)),
+        "[ \"The most connections belong to the address " ADDRESS " (2000).\", "
+        "\"The most watchers belong to the address " ADDRESS " (5000).\" ]");
+    json_object_put(report);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -202,6 +219,7 @@ int main(void)
         cmocka_unit_test(names_leaked_watchers),
         cmocka_unit_test(names_leaked_leases),
         cmocka_unit_test(names_failing_transactions),
+        cmocka_unit_test(notes_the_largest_clients),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -134,9 +134,13 @@ static const char *refuser(struct space_put *puts, size_t n)
 {
     static char prefix[64];
     struct space_refusal refusal;
+    struct space_limit nearly_full = {0};
 
-    if (space_limits_admit(limits, puts, n, &refusal) == 0)
+    if (space_limits_admit(limits, puts, n, &refusal, &nearly_full) == 0) {
+        if (nearly_full.prefix.len > 0)
+            space_limits_track(limits, &nearly_full, 0);
         return "";
+    }
     snprintf(prefix, sizeof(prefix), "%.*s", (int)refusal.limit.prefix.len,
              (const char *)refusal.limit.prefix.data);
     free(space_limits_report(limits, &refusal));
@@ -231,7 +235,7 @@ static void expect_list(const char *prefix, const char *want)
     struct space_limit_list list;
     struct buf got = {0};
 
-    space_limits_list(limits, text(prefix), &list);
+    space_limits_list(limits, text(prefix), SIZE_MAX, &list);
     for (size_t i = 0; i < list.n; i++)
         buf_printf(&got, "%.*s%s ", (int)list.limits[i].prefix.len,
                    (const char *)list.limits[i].prefix.data,
@@ -306,7 +310,10 @@ static void only_some_full_folders_have_series(void **state)
     assert_int_equal(count_metric_lines("chorad_space_used_bytes{"), 100);
     assert_int_equal(
         count_metric_lines("refused_writes_total{prefix=\"/a/599/\"} 1\n"), 1);
-    space_limits_list(limits, text(""), &list);
+    space_limits_list(limits, text(""), 10, &list);
+    assert_in_range(list.folder_limits[0].full_folders, 1, 10);
+    space_limit_list_close(&list);
+    space_limits_list(limits, text(""), SIZE_MAX, &list);
     assert_int_equal(list.folder_limits[0].full_folders, 300);
     assert_in_range(list.n, SPACE_FULL_FOLDERS_MAX, 2 * SPACE_FULL_FOLDERS_MAX);
     space_limit_list_close(&list);

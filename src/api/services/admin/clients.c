@@ -26,7 +26,10 @@ static void count_stream(struct rpc_stream_scan *scan, struct rpc_call *stream)
     if (connection == NULL)
         return;
     for (enum holder_kind kind = HOLDER_ADDRESS; kind <= HOLDER_USER; kind++) {
-        struct bytes name = connection_holder_name(connection, kind);
+        struct bytes name =
+            kind == HOLDER_USER && stream->service == &service_watch
+                ? watch_user(stream)
+                : connection_holder_name(connection, kind);
         uint64_t *counts;
 
         if (name.len == 0)

@@ -61,6 +61,7 @@ static void add_limit_messages(Chorad__UsageResponse *out, struct arena *arena,
         message->used_bytes = limit->used_bytes;
         message->inherited = limit->inherited_len > 0;
         message->refusing = limit->is_refusing;
+        message->refused_bytes = limit->refused_bytes;
         out->limits[out->n_limits++] = message;
     }
     out->folder_limits = arena_alloc(arena, list->n_folder_limits *
@@ -95,7 +96,8 @@ static void pack_usage(struct usage_call *usage, struct buf *body)
     out.db_size = rest.size.total;
     out.db_size_in_use = rest.size.in_use;
     out.quota_bytes = node_status(services->node).quota_bytes;
-    space_limits_list(services->space_limits, usage->folders.prefix, &limits);
+    space_limits_list(services->space_limits, usage->folders.prefix, SIZE_MAX,
+                      &limits);
     add_limit_messages(&out, arena, &limits);
     codec_pack(body, &out.base);
     space_limit_list_close(&limits);

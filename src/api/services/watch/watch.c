@@ -319,6 +319,13 @@ size_t watch_count_watchers(const struct rpc_call *call)
     return stream->watchers.n;
 }
 
+struct bytes watch_user(const struct rpc_call *call)
+{
+    const struct watch_stream *stream = call->state;
+
+    return stream->guard.holder.name;
+}
+
 /* Schedules a scan for the watchers that fell behind while the stream was full,
  * and resumes reading requests. */
 static void stream_drained(struct rpc_call *call)
