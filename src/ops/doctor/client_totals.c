@@ -2,9 +2,10 @@
  * be a proxy or a whole fleet, so this is no finding. */
 #include "internal.h"
 
+#include <math.h>
 #include <string.h>
 
-/* A second client is named if it has this share of the first one's count. */
+/* A client with more than this share of the highest count is among the largest. */
 #define RUNNER_UP_SHARE 0.5
 
 double client_count_in_cluster(const struct doctor_cluster *cluster,
@@ -24,12 +25,21 @@ double client_count_in_cluster(const struct doctor_cluster *cluster,
     return sum;
 }
 
-const struct doctor_client *client_top_in_cluster(
-    const struct doctor_cluster *cluster, bool is_user,
-    enum doctor_client_count count, const struct doctor_client *except)
+static bool is_ranked(const struct client_ranking *ranking,
+                      const struct doctor_client *client)
 {
-    const struct doctor_client *top = NULL;
-    double most = 0;
+    for (size_t i = 0; i < ranking->count; i++)
+        if (strcmp(ranking->clients[i]->name, client->name) == 0)
+            return true;
+    return false;
+}
+
+/* Adds the client with the next highest count, if that exceeds `above`. */
+static bool rank_next_client(const struct doctor_cluster *cluster, bool is_user,
+                             enum doctor_client_count count, double above,
+                             struct client_ranking *ranking)
+{
+    const struct doctor_client *next = NULL;
 
     for (size_t m = 0; m < cluster->member_count; m++) {
         const struct doctor_clients *clients = &cluster->members[m].clients;
@@ -38,49 +48,59 @@ const struct doctor_client *client_top_in_cluster(
             const struct doctor_client *client = &clients->entries[i];
             double sum = client_count_in_cluster(cluster, client, count);
 
-            if (client->is_user == is_user && sum > most &&
-                (except == NULL || strcmp(client->name, except->name) != 0)) {
-                top = client;
-                most = sum;
+            if (client->is_user == is_user && sum > above &&
+                !is_ranked(ranking, client)) {
+                next = client;
+                above = sum;
             }
         }
     }
-    return top;
+    if (next == NULL)
+        return false;
+    ranking->clients[ranking->count] = next;
+    ranking->sums[ranking->count++] = above;
+    return true;
 }
 
-static const char *add_if_large(struct diagnosis *d, const char *list,
-                                const struct doctor_client *client,
-                                enum doctor_client_count count, double least)
+struct client_ranking clients_rank(const struct doctor_cluster *cluster,
+                                   bool is_user, enum doctor_client_count count,
+                                   double least)
 {
-    double sum =
-        client != NULL ? client_count_in_cluster(d->cluster, client, count) : 0;
+    struct client_ranking ranking = {0};
+    double above = least - 1;
 
-    if (sum < least)
-        return list;
-    return client_list_add(d, list, client,
-                           count == CLIENT_FAILED_TXN_BYTES
-                               ? diagnosis_size(d, sum)
-                               : diagnosis_format(d, "%.0f", sum));
+    while (ranking.count < CLIENTS_RANKED_MAX &&
+           rank_next_client(cluster, is_user, count, above, &ranking))
+        above = fmax(above, RUNNER_UP_SHARE * ranking.sums[0]);
+    return ranking;
 }
 
-const char *clients_with_most(struct diagnosis *d,
-                              enum doctor_client_count count, double least)
+const char *client_list_add_ranking(struct diagnosis *d, const char *list,
+                                    const struct client_ranking *ranking,
+                                    bool is_bytes)
+{
+    for (size_t i = 0; i < ranking->count; i++)
+        list = client_list_add(
+            d, list, ranking->clients[i],
+            is_bytes ? diagnosis_size(d, ranking->sums[i])
+                     : diagnosis_format(d, "%.0f", ranking->sums[i]));
+    return list;
+}
+
+/* A full ranking is that of an evenly spread fleet, which has no outlier. */
+static const char *outlying_clients(struct diagnosis *d,
+                                    enum doctor_client_count count,
+                                    double least)
 {
     const char *list = NULL;
 
     for (int is_user = 1; is_user >= 0; is_user--) {
-        const struct doctor_client *top =
-            client_top_in_cluster(d->cluster, is_user, count, NULL);
-        double rival;
+        const struct client_ranking ranking =
+            clients_rank(d->cluster, is_user, count, least);
 
-        if (top == NULL)
-            continue;
-        rival =
-            RUNNER_UP_SHARE * client_count_in_cluster(d->cluster, top, count);
-        list = add_if_large(d, list, top, count, least);
-        list = add_if_large(
-            d, list, client_top_in_cluster(d->cluster, is_user, count, top),
-            count, rival > least ? rival : least);
+        if (ranking.count < CLIENTS_RANKED_MAX)
+            list = client_list_add_ranking(d, list, &ranking,
+                                           count == CLIENT_FAILED_TXN_BYTES);
     }
     return list;
 }
@@ -103,7 +123,7 @@ void rule_largest_clients(struct diagnosis *d)
 
     for (size_t i = 0; i < sizeof(measures) / sizeof(measures[0]); i++) {
         const char *list =
-            clients_with_most(d, measures[i].count, measures[i].least);
+            outlying_clients(d, measures[i].count, measures[i].least);
 
         if (list != NULL)
             diagnosis_note(

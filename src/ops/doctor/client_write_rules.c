@@ -18,8 +18,14 @@
 static const char *grants_sentence(struct diagnosis *d,
                                    enum doctor_client_count count)
 {
-    const char *list = clients_with_most(d, count, GRANTS_NAMED_MIN);
+    const char *list = NULL;
 
+    for (int is_user = 1; is_user >= 0; is_user--) {
+        const struct client_ranking ranking =
+            clients_rank(d->cluster, is_user, count, GRANTS_NAMED_MIN);
+
+        list = client_list_add_ranking(d, list, &ranking, false);
+    }
     if (list == NULL)
         return "The running members have granted few such leases in the last "
                "hour, so their client is unknown.";
@@ -65,19 +71,17 @@ void rule_failed_transactions(struct diagnosis *d)
     const char *list = NULL;
 
     for (int is_user = 1; is_user >= 0; is_user--) {
-        const struct doctor_client *top = client_top_in_cluster(
-            d->cluster, is_user, CLIENT_FAILED_TXN_BYTES, NULL);
-        double failed;
+        const struct client_ranking top =
+            clients_rank(d->cluster, is_user, CLIENT_FAILED_TXN_BYTES,
+                         FAILED_TXN_BYTES_WARNING);
 
-        if (top == NULL)
-            continue;
-        failed =
-            client_count_in_cluster(d->cluster, top, CLIENT_FAILED_TXN_BYTES);
-        if (failed >= FAILED_TXN_BYTES_WARNING &&
-            failed >= FAILED_TXN_SHARE *
-                          client_count_in_cluster(d->cluster, top,
-                                                  CLIENT_LARGE_TXN_BYTES))
-            list = client_list_add(d, list, top, diagnosis_size(d, failed));
+        for (size_t i = 0; i < top.count; i++)
+            if (top.sums[i] >=
+                FAILED_TXN_SHARE *
+                    client_count_in_cluster(d->cluster, top.clients[i],
+                                            CLIENT_LARGE_TXN_BYTES))
+                list = client_list_add(d, list, top.clients[i],
+                                       diagnosis_size(d, top.sums[i]));
     }
     if (list == NULL)
         return;

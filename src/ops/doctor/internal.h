@@ -394,14 +394,22 @@ void rule_largest_clients(struct diagnosis *d);
 double client_count_in_cluster(const struct doctor_cluster *cluster,
                                const struct doctor_client *client,
                                enum doctor_client_count count);
-/* Returns the user, or the address, with the highest count, or NULL. `except` may be NULL. */
-const struct doctor_client *client_top_in_cluster(
-    const struct doctor_cluster *cluster, bool is_user,
-    enum doctor_client_count count, const struct doctor_client *except);
-/* Lists the user and the address with the highest count, and any close second, if they have at
- * least `least`, which is above 0. NULL: there is none. */
-const char *clients_with_most(struct diagnosis *d,
-                              enum doctor_client_count count, double least);
+
+#define CLIENTS_RANKED_MAX 3
+/* The users, or the addresses, that have more than half of the highest count, largest first. */
+struct client_ranking {
+    const struct doctor_client *clients[CLIENTS_RANKED_MAX];
+    double sums[CLIENTS_RANKED_MAX];
+    size_t count;
+};
+/* Omits the clients below `least`. */
+struct client_ranking clients_rank(const struct doctor_cluster *cluster,
+                                   bool is_user, enum doctor_client_count count,
+                                   double least);
+/* Calls client_list_add for each. */
+const char *client_list_add_ranking(struct diagnosis *d, const char *list,
+                                    const struct client_ranking *ranking,
+                                    bool is_bytes);
 
 /* limit_rules.c */
 void rule_space_limits(struct diagnosis *d);

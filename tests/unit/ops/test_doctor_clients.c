@@ -199,7 +199,10 @@ static void notes_the_largest_clients(void **state)
 
     (void)state;
     make_cluster(2020, 61290);
-    add_connections("10.0.0.8", 20, 20)[CLIENT_GRANTS] = 99;
+    add_client(0, "fleet")[CLIENT_GRANTS] = 99;
+    add_client(0, "10.0.0.8")[CLIENT_GRANTS] = 250;
+    add_client(1, "10.0.0.9")[CLIENT_GRANTS] = 250;
+    add_client(2, "10.0.0.10")[CLIENT_GRANTS] = 200;
     add_connections(ADDRESS, 1000, 1000)[CLIENT_WATCHERS] = 5000;
     add_client(1, ADDRESS)[CLIENT_CONNECTIONS] = 1000;
     EXPECT(NULL);
