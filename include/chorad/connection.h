@@ -146,6 +146,9 @@ enum connection_kind {
 /* Returns true while the shards have no descriptor for another connection of this kind.
  * Accept no further socket then. Any thread may call this. */
 bool shards_are_full(const struct shards *shards, enum connection_kind kind);
+/* Returns true while the limit is reached and one holder has by far the most connections. The
+ * listeners' backlogs then keep moving. Any thread may call this. */
+bool shards_refuse_largest_holder(struct shards *shards);
 
 /* Serves a connected, non-blocking socket on the next shard, round-robin. Takes
  * ownership of `fd`. Any thread may call this. `protocol` and `arg` must

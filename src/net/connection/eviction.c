@@ -30,6 +30,7 @@ void eviction_note_input(struct connection *c, size_t len)
 {
     if (c->read_bytes % PROGRESS_BYTES + len >= PROGRESS_BYTES)
         connection_note_progress(c);
+    holding_check_agent(c);
 }
 
 uint64_t time_without_output_ns(int fd)
@@ -80,21 +81,20 @@ void connection_evict(struct connection *c, enum eviction_reason reason)
 static enum holder_rank rank_in(const struct place_counts *counts,
                                 const struct connection *c)
 {
-    return c->kind == CONNECTION_CLIENT
-               ? holder_rank_of(counts, holder_of(c)->places)
-               : HOLDER_EVEN;
+    return c->kind == CONNECTION_CLIENT ? holding_rank(c, counts) : HOLDER_EVEN;
 }
 
 static bool harms_less(const struct connection *a, const struct connection *b)
 {
-    if (a->holding.renews_leases != b->holding.renews_leases)
-        return b->holding.renews_leases;
-    return a->input_ns < b->input_ns;
+    bool a_renews = a->holding.first_renewal_ns != 0;
+    bool b_renews = b->holding.first_renewal_ns != 0;
+
+    return a_renews != b_renews ? b_renews : a->input_ns < b->input_ns;
 }
 
-/* Returns the idle connection with the oldest input, or NULL. *quietest is then the connection to
- * displace, if there is one. The connections that the search passes over go to the front, so that
- * the next one examines others. */
+/* Returns the idle connection with the oldest input, or NULL. *quietest is then the largest
+ * holder's connection to displace, if there is one. The connections that the search passes over go
+ * to the front, so that the next one examines others. */
 static struct connection *find_idle(struct shard *shard,
                                     enum connection_kind kind,
                                     struct connection **quietest)
@@ -115,11 +115,10 @@ static struct connection *find_idle(struct shard *shard,
         if (c->aborted || (kind == CONNECTION_CLIENT && !c->holding.has_place))
             continue;
         rank = rank_in(&counts, c);
-        if (holder_loses_idle(&counts, rank,
-                              shard->now_ns - c->grace_from_ns) &&
+        if (holder_loses_idle(rank, shard->now_ns - c->grace_from_ns) &&
             connection_is_evictable(c))
             return c;
-        if (holder_loses_active(&counts, rank, c->holding.renews_leases) &&
+        if (rank == HOLDER_LARGEST &&
             (*quietest == NULL || harms_less(c, *quietest)))
             *quietest = c;
     }

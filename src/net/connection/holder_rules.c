@@ -6,9 +6,11 @@
 /* Up to three equal holders reach the first share, and an even spread over four does not. */
 #define DOMINANT_PERCENT 30
 #define OUTLIER_PERCENT 10
-#define MONOPOLY_PERCENT 90
+/* The calls of a task that has just opened its session do not count. */
+#define AGENT_AGE_MIN_NS (3 * NS_PER_S)
+#define AGENT_SILENCE_MAX_NS NS_PER_MIN
 /* An agent connects to every member, but renews its lease at only one. */
-#define FLEET_RENEWING_PERCENT 10
+#define FLEET_AGENT_PERCENT 10
 /* A small holder keeps a connection that it uses now and then, but not an abandoned one. */
 #define SMALL_HOLDER_IDLE_NS NS_PER_MIN
 /* A client that reconnects at once is refused at most this often. */
@@ -19,24 +21,35 @@
 /* Half of the dial timeout of etcdctl and of chorad's commands. */
 #define NEWCOMER_OVERDUE_NS NS_PER_S
 
+bool connection_is_agents(uint64_t first_renewal_ns, uint64_t last_call_ns,
+                          uint64_t now_ns)
+{
+    return last_call_ns >= first_renewal_ns + AGENT_AGE_MIN_NS &&
+           now_ns <= last_call_ns + AGENT_SILENCE_MAX_NS;
+}
+
+bool holder_is_fleet(size_t places, size_t agents)
+{
+    return 100 * agents > FLEET_AGENT_PERCENT * places;
+}
+
 /* An outlier has twice as many places as the holder of an average other connection. That average
  * is by connection, so a few single clients do not make an outlier of one of several proxies. */
 static bool has_by_far_the_most(const struct place_counts *counts)
 {
     uint64_t largest = counts->largest;
-    uint64_t all = counts->all;
+    uint64_t ranked = counts->all - counts->of_fleets;
 
-    if (largest < HOLDER_PLACES_MIN)
+    if (largest < HOLDER_PLACES_MIN ||
+        100 * largest < OUTLIER_PERCENT * counts->all)
         return false;
-    if (100 * largest >= DOMINANT_PERCENT * all)
-        return true;
-    return 100 * largest >= OUTLIER_PERCENT * all &&
-           largest * (all - largest) >=
+    return 100 * largest >= DOMINANT_PERCENT * ranked ||
+           largest * (ranked - largest) >=
                2 * (counts->squares - largest * largest);
 }
 
 /* The gap between a small holder and the largest keeps two holders from taking one place from
- * each other in turn. */
+ * each other in turn. The gap is wider if the largest may be a fleet that only renews its leases. */
 enum holder_rank holder_rank_of(const struct place_counts *counts,
                                 size_t places)
 {
@@ -44,6 +57,8 @@ enum holder_rank holder_rank_of(const struct place_counts *counts,
         return HOLDER_EVEN;
     if (places >= counts->largest)
         return HOLDER_LARGEST;
+    if (holder_is_fleet(counts->largest, counts->largest_renewing))
+        return 4 * places > counts->largest ? HOLDER_LARGE : HOLDER_SMALL;
     return 3 * places > 2 * counts->largest ? HOLDER_LARGE : HOLDER_SMALL;
 }
 
@@ -52,31 +67,9 @@ bool holder_is_large(enum holder_rank rank)
     return rank == HOLDER_LARGE || rank == HOLDER_LARGEST;
 }
 
-bool largest_holder_is_established(const struct place_counts *counts)
+bool holder_loses_idle(enum holder_rank rank, uint64_t idle_ns)
 {
-    if (100 * counts->largest_renewing <=
-            FLEET_RENEWING_PERCENT * counts->largest ||
-        100 * counts->largest >= MONOPOLY_PERCENT * counts->all)
-        return false;
-    return counts->largest_opened_ms / counts->largest <
-           (counts->all_opened_ms - counts->largest_opened_ms) /
-               (counts->all - counts->largest);
-}
-
-bool holder_loses_idle(const struct place_counts *counts, enum holder_rank rank,
-                       uint64_t idle_ns)
-{
-    return rank != HOLDER_SMALL || idle_ns >= SMALL_HOLDER_IDLE_NS ||
-           largest_holder_is_established(counts);
-}
-
-/* The client of a displaced connection may not get a new one, and would then lose its leases and
- * its locks. */
-bool holder_loses_active(const struct place_counts *counts,
-                         enum holder_rank rank, bool renews_leases)
-{
-    return rank == HOLDER_LARGEST &&
-           !(renews_leases && largest_holder_is_established(counts));
+    return rank != HOLDER_SMALL || idle_ns >= SMALL_HOLDER_IDLE_NS;
 }
 
 /* A stream may never end, but its client resumes it. A unary call gets time to complete. */

@@ -9,7 +9,12 @@
  *                           `--> refused   It is closed, and its client has to connect again.
  *
  * Refusals keep the listener's backlog moving, so that clients behind those of a large holder
- * are accepted. */
+ * are accepted.
+ *
+ * A healthy fleet with one user, or behind one proxy, can have more connections than a leaker. Its
+ * agents would lose their leases if they were displaced. An *agent's connection* renews leases and
+ * keeps making calls, whereas a leaked one makes no call after its task. A holder with enough of
+ * those is a *fleet*, and ranks as if it had no places. */
 #ifndef CHORAD_CONNECTION_HOLDER_RULES_H
 #define CHORAD_CONNECTION_HOLDER_RULES_H
 
@@ -22,37 +27,33 @@
 
 struct place_counts {
     size_t all;
-    size_t largest; /* of one holder */
+    size_t of_fleets; /* the next two fields leave these out */
+    size_t largest;   /* of one holder */
     size_t
         largest_renewing; /* those of its connections that have renewed leases */
     /* The sum of each holder's places squared. Holders below HOLDER_PLACES_MIN are left out. */
     uint64_t squares;
-    /* The sums of the times at which all connections, and those of the largest holder, were opened. */
-    uint64_t all_opened_ms;
-    uint64_t largest_opened_ms;
 };
 
 enum holder_rank {
     HOLDER_EVEN,   /* no holder has by far the most */
-    HOLDER_SMALL,  /* it has at most two thirds as many as the largest */
-    HOLDER_LARGE,  /* it has nearly as many */
+    HOLDER_SMALL,  /* it has far fewer than the largest */
+    HOLDER_LARGE,  /* it has too many to displace the largest */
     HOLDER_LARGEST /* it has by far the most; equal holders share this rank */
 };
+
+/* Whether a connection counts as an agent's, given the times of its first renewal and of its
+ * latest call. */
+bool connection_is_agents(uint64_t first_renewal_ns, uint64_t last_call_ns,
+                          uint64_t now_ns);
+bool holder_is_fleet(size_t places, size_t agents);
 
 enum holder_rank holder_rank_of(const struct place_counts *counts,
                                 size_t places);
 bool holder_is_large(enum holder_rank rank);
 
-/* Whether the largest holder renews leases, was there before the others grew, and leaves them a
- * tenth of the places. It is then more likely a fleet beside a leaker than a leaker itself. */
-bool largest_holder_is_established(const struct place_counts *counts);
-
 /* Whether an idle connection, past its grace period, may be closed for another one. */
-bool holder_loses_idle(const struct place_counts *counts, enum holder_rank rank,
-                       uint64_t idle_ns);
-/* The same for a connection that is in use. */
-bool holder_loses_active(const struct place_counts *counts,
-                         enum holder_rank rank, bool renews_leases);
+bool holder_loses_idle(enum holder_rank rank, uint64_t idle_ns);
 
 struct newcomer_facts {
     enum holder_rank rank;

@@ -1,12 +1,11 @@
 /* Counts client connections and their places by holder. The lock is taken when a connection
- * opens, closes, gets its user or first renews a lease, and never for a further request. */
+ * opens, closes, gets its user, first renews a lease, or begins or ceases to be an agent's. */
 #include "holders.h"
 
 #include "internal.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
-#include "chorad/base/units.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -34,16 +33,18 @@ struct place_counts holders_count(struct holders *holders)
 
     pthread_mutex_lock(&holders->lock);
     counts.all = holders->places;
-    counts.all_opened_ms = holders->opened_ms;
     LIST_FOR_EACH (link, &holders->sizable) {
         const struct holder *holder = container_of(link, struct holder, link);
         size_t places = holder->places;
 
+        if (holder_is_fleet(places, holder->agents)) {
+            counts.of_fleets += places;
+            continue;
+        }
         counts.squares += (uint64_t)places * places;
         if (places > counts.largest) {
             counts.largest = places;
             counts.largest_renewing = holder->renewing;
-            counts.largest_opened_ms = holder->opened_ms;
         }
     }
     pthread_mutex_unlock(&holders->lock);
@@ -98,16 +99,14 @@ static void set_place(struct holders *holders, struct holding *holding,
     holding->has_place = has_place;
     if (has_place) {
         holders->places++;
-        holders->opened_ms += holding->opened_ms;
-        holder->opened_ms += holding->opened_ms;
-        holder->renewing += holding->renews_leases;
+        holder->agents += holding->is_agents;
+        holder->renewing += holding->first_renewal_ns != 0;
         if (++holder->places == HOLDER_PLACES_MIN)
             list_add(&holders->sizable, &holder->link);
     } else {
         holders->places--;
-        holders->opened_ms -= holding->opened_ms;
-        holder->opened_ms -= holding->opened_ms;
-        holder->renewing -= holding->renews_leases;
+        holder->agents -= holding->is_agents;
+        holder->renewing -= holding->first_renewal_ns != 0;
         if (holder->places-- == HOLDER_PLACES_MIN)
             list_remove(&holder->link);
     }
@@ -135,7 +134,6 @@ void holding_open(struct connection *c)
     struct bytes address = holder_address_of(connection_peer(c));
     struct holders *holders = lock_holders(c);
 
-    c->holding.opened_ms = c->shard->now_ns / NS_PER_MS;
     c->holding.address = ref_holder(holders, HOLDER_ADDRESS, address);
     pthread_mutex_unlock(&holders->lock);
 }
@@ -153,6 +151,16 @@ void holding_close(struct connection *c)
 const struct holder *holder_of(const struct connection *c)
 {
     return c->holding.user != NULL ? c->holding.user : c->holding.address;
+}
+
+enum holder_rank holding_rank(const struct connection *c,
+                              const struct place_counts *counts)
+{
+    const struct holder *holder = holder_of(c);
+    size_t places = holder->places;
+
+    return holder_rank_of(counts,
+                          holder_is_fleet(places, holder->agents) ? 0 : places);
 }
 
 void holding_take_place(struct connection *c)
@@ -217,6 +225,8 @@ void connection_note_call(struct connection *c, bool lasts, bool has_users)
 {
     c->holding.has_stream |= lasts;
     c->holding.is_identified |= lasts || !has_users;
+    c->holding.last_call_ns = c->shard->now_ns;
+    holding_check_agent(c);
 }
 
 void connection_note_renewal(struct connection *c)
@@ -224,11 +234,29 @@ void connection_note_renewal(struct connection *c)
     bool has_place = c->holding.has_place;
     struct holders *holders;
 
-    if (c->holding.renews_leases)
+    if (c->holding.first_renewal_ns != 0)
         return;
     holders = lock_holders(c);
     set_place(holders, &c->holding, false);
-    c->holding.renews_leases = true;
+    c->holding.first_renewal_ns = c->shard->now_ns;
     set_place(holders, &c->holding, has_place);
+    pthread_mutex_unlock(&holders->lock);
+}
+
+void holding_check_agent(struct connection *c)
+{
+    struct holding *holding = &c->holding;
+    bool has_place = holding->has_place;
+    struct holders *holders;
+
+    if (holding->first_renewal_ns == 0 ||
+        holding->is_agents == connection_is_agents(holding->first_renewal_ns,
+                                                   holding->last_call_ns,
+                                                   c->shard->now_ns))
+        return;
+    holders = lock_holders(c);
+    set_place(holders, holding, false);
+    holding->is_agents = !holding->is_agents;
+    set_place(holders, holding, has_place);
     pthread_mutex_unlock(&holders->lock);
 }

@@ -21,9 +21,9 @@ struct holder {
     struct top_name name;      /* its kind is an enum holder_kind */
     atomic_size_t connections; /* of an address: also those that have a user */
     atomic_size_t places;
-    /* These two are sums over its places, and need the lock. */
-    uint64_t opened_ms;
-    size_t renewing;
+    atomic_size_t agents; /* the places that agents' connections have */
+    atomic_size_t
+        renewing; /* the places whose connections have renewed leases */
     /* Of an address: until when its overdue arrivals are closed; see newcomers.c. */
     _Atomic uint64_t refusing_until_ns;
     struct list link; /* in holders.sizable, from HOLDER_PLACES_MIN places */
@@ -34,7 +34,6 @@ struct holders {
     struct map by_name;
     struct list sizable;
     atomic_size_t places;
-    uint64_t opened_ms; /* the sum over all places */
     size_t places_max;
     uint64_t seed;
 };
@@ -42,12 +41,13 @@ struct holders {
 /* A connection's part. All of it is zero for a health check. */
 struct holding {
     struct holder *address;
-    struct holder *user; /* NULL: none */
-    uint64_t opened_ms;
+    struct holder *user;       /* NULL: none */
+    uint64_t first_renewal_ns; /* 0: it has renewed no lease */
+    uint64_t last_call_ns;
+    bool is_agents;
     bool has_place;
     bool is_identified; /* these two are as in struct newcomer_facts */
     bool has_stream;
-    bool renews_leases; /* it has opened a keep-alive stream */
 };
 
 void holders_init(struct holders *holders, size_t places_max);
@@ -60,6 +60,12 @@ size_t holders_excess(const struct holders *holders);
 void holding_open(struct connection *c);
 void holding_close(struct connection *c);
 const struct holder *holder_of(const struct connection *c);
+/* Returns the rank of the connection's holder. */
+enum holder_rank holding_rank(const struct connection *c,
+                              const struct place_counts *counts);
+/* Decides again whether the connection is an agent's. A leaked session's renewals are input, so
+ * it is enough to call this after input. */
+void holding_check_agent(struct connection *c);
 
 /* Gives the connection a place, even beyond the limit. */
 void holding_take_place(struct connection *c);

@@ -6,6 +6,14 @@
 /* For how long after a refusal more clients are expected from the same holder. */
 #define REFUSAL_MEMORY_NS (5 * NS_PER_S)
 
+bool shards_refuse_largest_holder(struct shards *shards)
+{
+    const struct place_counts counts = holders_count(&shards->holders);
+
+    return counts.all >= shards->holders.places_max &&
+           holder_rank_of(&counts, 0) != HOLDER_EVEN;
+}
+
 static void note_refusal(struct connection *c)
 {
     c->holding.address->refusing_until_ns =
@@ -51,7 +59,7 @@ static struct newcomer_facts facts_of_newcomer(
     const struct connection *c, const struct place_counts *counts)
 {
     return (struct newcomer_facts){
-        .rank = holder_rank_of(counts, holder_of(c)->places),
+        .rank = holding_rank(c, counts),
         .is_identified = c->holding.is_identified,
         .has_stream = c->holding.has_stream,
         .is_idle = connection_has_no_request(c) && !backlog_has_unread_input(c),

@@ -160,7 +160,8 @@ void uploader_check(struct uploader *u, uint64_t now_ns)
     else if (shipped != 0 &&
              (u->planner.joined || u->log_error.text[0] != '\0') &&
              uploader_wal_lacks_entries(u))
-        uploader_count_gap(u, "the WAL has reached --backup-max-wal-bytes");
+        uploader_count_gap(u, "the WAL has reached --backup-max-wal-bytes, or "
+                              "its share of the free disk space");
     uploader_run_jobs(u, now_ns);
     hold_unshipped(u);
     marks_drop(&u->marks, shipped);

@@ -60,7 +60,9 @@ static const char *cause_of_waiting(struct server *server)
         return "TLS handshakes";
     if (are_clients_slow)
         return "slow TLS clients";
-    if (listeners_wait_ns(server->listeners) <= CLIENT_WAIT_LATE_NS)
+    /* A leaker's own connections keep the backlog from ever being empty. */
+    if (listeners_wait_ns(server->listeners) <= CLIENT_WAIT_LATE_NS ||
+        shards_refuse_largest_holder(server->clients.shards))
         return NULL;
     return shards_are_full(server->clients.shards, CONNECTION_CLIENT)
                ? "the limit on open files"

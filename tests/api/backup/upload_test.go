@@ -162,11 +162,13 @@ func TestUploadWALLimit(t *testing.T) {
 	harness.AwaitUpload(t, s, harness.UploadCaughtUp)
 
 	plug(false)
-	// The limit applies once an upload has failed.
-	harness.PutOnce(t, s, "during")
-	harness.AwaitMetric(t, s, "chorad_backup_failures_total", 1)
 	uploadPastFirstWAL(t, client)
-	harness.AwaitMetric(t, s, "chorad_backup_gaps_total", 1)
+	// The limit applies from the first purge after an upload has failed.
+	harness.Await(t, "a gap", func() bool {
+		harness.PutOnce(t, s, "during")
+		return harness.Metric(t, s, "chorad_backup_gaps_total") >= 1
+	})
+	harness.AwaitMetric(t, s, "chorad_backup_failures_total", 1)
 	harness.AwaitMetric(t, s, "chorad_backup_lag_seconds", 1)
 	if files, _ := filepath.Glob(filepath.Join(s.DataDir, "member/wal/*.wal")); len(files) != 1 {
 		t.Errorf("the WAL exceeds its limit: %v", files)

@@ -306,19 +306,39 @@ func renewForever(t *testing.T, client *clientv3.Client) {
 	})
 }
 
-// The fleet is behind one address, and has by far the most connections. Each leaker has few.
-func TestLeakersDoNotDisplaceARunningFleet(t *testing.T) {
+// The fleet is behind one address, and has far more connections than the leaker.
+func TestLeakerDoesNotDisplaceARunningFleet(t *testing.T) {
 	t.Parallel()
 	n := byAddress(t)
-	for range connectionLimit * 3 / 4 {
-		renewForever(t, n.innocent.client(t))
+	fleet := make([]*clientv3.Client, connectionLimit*3/4)
+	for i := range fleet {
+		fleet[i] = n.innocent.client(t)
+		renewForever(t, fleet[i])
 	}
-	for i := range crowd / 2 {
-		leakGatewayWatch(t, &app{s: n.leaker.s, from: fmt.Sprint("127.0.1.", i%20+1)})
+	time.Sleep(3100 * time.Millisecond) // only a later call shows that a session is in use
+	for _, agent := range fleet {
+		register(t, agent)
 	}
-	n.leaker.s.AwaitLog(t, `"cause":"the limit on open files"`)
-	if displaced := n.evictions(t, "displaced"); displaced != 0 {
-		t.Errorf("the fleet has lost %d connections", displaced)
+	dials := n.innocent.dials.Load()
+	for range crowd {
+		leakGatewayWatch(t, n.leaker)
+	}
+	n.leaker.s.AwaitLog(t, n.logged)
+	renewForever(t, (&app{s: n.leaker.s, from: "127.0.0.9"}).client(t))
+	if lost := n.innocent.dials.Load() - dials; lost != 0 {
+		t.Errorf("the fleet has lost %d connections", lost)
+	}
+}
+
+// The leak is older than the other clients, and renews leases as a fleet does.
+func TestLeakedSessionsMakeRoom(t *testing.T) {
+	t.Parallel()
+	n := byAddress(t)
+	for range connectionLimit {
+		renewForever(t, n.leaker.client(t))
+	}
+	for i := range 50 {
+		renewForever(t, (&app{s: n.leaker.s, from: fmt.Sprint("127.0.1.", i+1)}).client(t))
 	}
 }
 

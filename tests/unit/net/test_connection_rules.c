@@ -55,45 +55,45 @@ static void test_ranks(void **state)
     }
 }
 
-/* Of 100 connections, the largest holder's were opened at `its_ms`, and the others at 1,000. */
-static struct place_counts counts_with_age(size_t largest, uint64_t its_ms)
+static void test_fleets_are_not_ranked(void **state)
 {
-    return (struct place_counts){.all = 100,
-                                 .largest = largest,
-                                 .largest_renewing = largest / 3,
-                                 .all_opened_ms =
-                                     largest * its_ms + (100 - largest) * 1000,
-                                 .largest_opened_ms = largest * its_ms};
+    struct place_counts counts = {.all = 900, .of_fleets = 900};
+
+    (void)state;
+    assert_int_equal(holder_rank_of(&counts, 0), HOLDER_EVEN);
+    add_holders(&counts, 1, 99);
+    assert_int_equal(holder_rank_of(&counts, 99), HOLDER_EVEN);
+    add_holders(&counts, 1, 120);
+    assert_int_equal(holder_rank_of(&counts, 120), HOLDER_LARGEST);
+    assert_int_equal(holder_rank_of(&counts, 0), HOLDER_SMALL);
+    /* A largest holder that renews leases needs four times as many as a newcomer's holder. */
+    assert_int_equal(holder_rank_of(&counts, 31), HOLDER_SMALL);
+    counts.largest_renewing = 40;
+    assert_int_equal(holder_rank_of(&counts, 31), HOLDER_LARGE);
+    assert_int_equal(holder_rank_of(&counts, 30), HOLDER_SMALL);
+    assert_true(holder_is_fleet(900, 300));
+    assert_false(holder_is_fleet(900, 90));
+}
+
+static void test_an_agent_keeps_calling(void **state)
+{
+    (void)state;
+    assert_false(
+        connection_is_agents(10 * NS_PER_S, 12 * NS_PER_S, 20 * NS_PER_S));
+    assert_true(
+        connection_is_agents(10 * NS_PER_S, 13 * NS_PER_S, 73 * NS_PER_S));
+    assert_false(
+        connection_is_agents(10 * NS_PER_S, 13 * NS_PER_S, 74 * NS_PER_S));
 }
 
 static void test_small_holders_keep_idle_connections(void **state)
 {
-    const struct place_counts leaker = counts_with_age(80, 2000);
-
     (void)state;
-    assert_true(holder_loses_idle(&leaker, HOLDER_EVEN, NS_PER_S));
-    assert_true(holder_loses_idle(&leaker, HOLDER_LARGE, NS_PER_S));
-    assert_true(holder_loses_idle(&leaker, HOLDER_LARGEST, NS_PER_S));
-    assert_false(holder_loses_idle(&leaker, HOLDER_SMALL, 59 * NS_PER_S));
-    assert_true(holder_loses_idle(&leaker, HOLDER_SMALL, 60 * NS_PER_S));
-}
-
-static void test_established_holder_keeps_its_leases(void **state)
-{
-    struct place_counts fleet = counts_with_age(89, 500);
-    const struct place_counts monopoly = counts_with_age(90, 500);
-    const struct place_counts leaker = counts_with_age(50, 2000);
-
-    (void)state;
-    assert_false(holder_loses_active(&fleet, HOLDER_LARGEST, true));
-    assert_true(holder_loses_active(&fleet, HOLDER_LARGEST, false));
-    assert_true(holder_loses_idle(&fleet, HOLDER_SMALL, NS_PER_S));
-    assert_true(holder_loses_active(&monopoly, HOLDER_LARGEST, true));
-    assert_true(holder_loses_active(&leaker, HOLDER_LARGEST, true));
-    assert_false(holder_loses_active(&leaker, HOLDER_LARGE, false));
-    /* Leaked watches are no fleet, however old they are. */
-    fleet.largest_renewing = 8;
-    assert_false(largest_holder_is_established(&fleet));
+    assert_true(holder_loses_idle(HOLDER_EVEN, NS_PER_S));
+    assert_true(holder_loses_idle(HOLDER_LARGE, NS_PER_S));
+    assert_true(holder_loses_idle(HOLDER_LARGEST, NS_PER_S));
+    assert_false(holder_loses_idle(HOLDER_SMALL, 59 * NS_PER_S));
+    assert_true(holder_loses_idle(HOLDER_SMALL, 60 * NS_PER_S));
 }
 
 static void test_newcomer_steps(void **state)
@@ -142,8 +142,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_ranks),
+        cmocka_unit_test(test_fleets_are_not_ranked),
+        cmocka_unit_test(test_an_agent_keeps_calling),
         cmocka_unit_test(test_small_holders_keep_idle_connections),
-        cmocka_unit_test(test_established_holder_keeps_its_leases),
         cmocka_unit_test(test_newcomer_steps),
     };
 
