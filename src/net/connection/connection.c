@@ -98,11 +98,9 @@ struct connection *connection_open(struct shard *shard, int fd,
     c->poll.data = c;
     c->account = budget_account_new(shard->account->part);
     list_init(&c->newcomer.link);
-    if (kind == CONNECTION_CLIENT)
-        newcomer_arrive(c);
     list_add_first(&shard->all, &c->link);
     list_add_first(&shard->by_input[kind], &c->by_input);
-    c->state = c->aborted ? NULL : protocol->open(c, arg);
+    c->state = protocol->open(c, arg);
     if (c->state == NULL)
         connection_abort(c);
     set_events(c);
@@ -127,6 +125,13 @@ static void on_poll_closed(uv_handle_t *handle)
 
     free(c->peer);
     free(c);
+}
+
+void shards_close_socket(struct shards *shards, int fd,
+                         enum connection_kind kind)
+{
+    (void)close(fd);
+    atomic_fetch_sub_explicit(&shards->limits[kind].n, 1, memory_order_relaxed);
 }
 
 static void destroy_connection(struct connection *c)

@@ -15,7 +15,6 @@
 #include "chorad/base/units.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 #define EVICT_RETRY_NS (20 * NS_PER_MS)
 /* See eviction.c. */
@@ -65,13 +64,6 @@ size_t shards_connections(const struct shards *shards)
            connections_in(&shards->limits[CONNECTION_HEALTH_CHECK]);
 }
 
-void shards_close_socket(struct shards *shards, int fd,
-                         enum connection_kind kind)
-{
-    (void)close(fd);
-    atomic_fetch_sub_explicit(&shards->limits[kind].n, 1, memory_order_relaxed);
-}
-
 /* ---- on a shard ---- */
 
 /* The timer repeats while a limit is exceeded, because connections may become idle later. */
@@ -114,8 +106,6 @@ static void on_limit_exceeded(struct loop_task *task)
 
 void descriptor_limit_open_shard(struct shard *shard)
 {
-    for (int kind = 0; kind < CONNECTION_KINDS; kind++)
-        list_init(&shard->by_input[kind]);
     list_init(&shard->newcomers);
     shard_timer_init(&shard->evict_timer, evict_excess);
     shard->limit_task.run = on_limit_exceeded;
@@ -133,6 +123,8 @@ static void open_arrival(const struct arrival *arrival)
                         arrival->arg);
     if (c == NULL)
         shards_close_socket(shard->shards, arrival->fd, arrival->kind);
+    else if (arrival->kind == CONNECTION_CLIENT)
+        newcomer_arrive(c);
     if (is_over || !list_is_empty(&shard->newcomers))
         schedule_eviction(shard);
 }

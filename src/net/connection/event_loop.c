@@ -280,7 +280,8 @@ void shard_loop_open(struct shard *shard)
     shard->account =
         budget_account_new(&shard->shards->budget.parts[shard->index]);
     list_init(&shard->all);
-    descriptor_limit_open_shard(shard);
+    for (int kind = 0; kind < CONNECTION_KINDS; kind++)
+        list_init(&shard->by_input[kind]);
     shard->dirty_tail = &shard->dirty;
     shard->input = mem_alloc(INPUT_BYTES);
     queue_init(&shard->posted);

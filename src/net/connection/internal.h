@@ -233,9 +233,6 @@ struct shards {
 void descriptor_limit_open(struct shards *shards);
 void descriptor_limit_open_shard(struct shard *shard);
 size_t shards_connections(const struct shards *shards);
-/* Closes a socket that the shards have taken, and stops counting it. */
-void shards_close_socket(struct shards *shards, int fd,
-                         enum connection_kind kind);
 
 /* ---- eviction.c ---- */
 
@@ -266,7 +263,7 @@ void eviction_warn_of_holder(struct connection *c);
 
 /* ---- newcomers.c ---- */
 
-/* Call it before a client connection joins the shard's lists. It may abort the connection. */
+/* Call it when a client connection has just been opened. It may abort the connection. */
 void newcomer_arrive(struct connection *c);
 /* Places or refuses those of the shard's newcomers that are due. */
 void newcomers_review(struct shard *shard);
@@ -298,6 +295,9 @@ struct connection *connection_open(struct shard *shard, int fd,
                                    enum connection_kind kind,
                                    const struct connection_protocol *protocol,
                                    void *arg);
+/* Closes a socket that the shards have taken, and stops counting it. */
+void shards_close_socket(struct shards *shards, int fd,
+                         enum connection_kind kind);
 /* Calls the protocol's `output` and writes to the socket. Returns true if more
  * output remains for the next loop iteration. */
 bool connection_flush(struct connection *connection);

@@ -45,8 +45,8 @@ void newcomer_arrive(struct connection *c)
         return;
     counts = holders_count(&c->shard->shards->holders);
     if (holder_rank_of(&counts, 0) == HOLDER_EVEN) {
-        holding_take_place(c);
-        (void)evict_excess_connection(c->shard);
+        if (!evict_idle_for(c))
+            holding_take_place(c);
         return;
     }
     c->newcomer.accepted_ns = c->shard->now_ns;

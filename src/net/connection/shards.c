@@ -77,6 +77,7 @@ struct shards *shards_open(const struct shards_config *config)
         shard->shards = shards;
         shard->index = i;
         shard_loop_open(shard);
+        descriptor_limit_open_shard(shard);
     }
     metric_read(METRIC_GAUGE, "chorad_client_connections",
                 "Open client connections, including those of the console.",
