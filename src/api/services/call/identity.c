@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-int call_identify(const struct rpc_call *call, struct auth_who *who)
+static int read_credentials(const struct rpc_call *call, struct auth_who *who)
 {
     struct auth *auth = services_of(call)->auth;
     int err = 0;
@@ -22,7 +22,14 @@ int call_identify(const struct rpc_call *call, struct auth_who *who)
                             clock_wall_ns(), who);
     else if (call->common_name.data != NULL)
         *who = auth_who_named(auth, call->common_name);
-    if (err == 0)
+    return err;
+}
+
+int call_identify(const struct rpc_call *call, struct auth_who *who)
+{
+    int err = read_credentials(call, who);
+
+    if (err == 0 && call_auth_on(call))
         rpc_load_set_user(call, auth_name(who));
     return err;
 }
@@ -47,7 +54,7 @@ void call_identify_connection(const struct rpc_call *call)
     if (connection == NULL)
         return;
     if (has_users && connection_lacks_user(connection) &&
-        call_identify(call, &who) == 0 && who.len > 0)
+        read_credentials(call, &who) == 0 && who.len > 0)
         connection_set_user(connection, auth_name(&who));
     /* A login can be canceled like a lock, but it ends soon, and its connection's user is still to come. */
     connection_note_call(connection,
