@@ -27,11 +27,11 @@
 
 struct place_counts {
     size_t all;
-    size_t of_fleets; /* the next two fields leave these out */
+    size_t of_fleets; /* the other fields leave these out */
     size_t largest;   /* of one holder */
     size_t
         largest_renewing; /* those of its connections that have renewed leases */
-    /* The sum of each holder's places squared. Holders below HOLDER_PLACES_MIN are left out. */
+    /* The sum of each holder's places squared. */
     uint64_t squares;
 };
 

@@ -33,16 +33,15 @@ struct place_counts holders_count(struct holders *holders)
 
     pthread_mutex_lock(&holders->lock);
     counts.all = holders->places;
+    counts.squares = holders->squares;
     LIST_FOR_EACH (link, &holders->sizable) {
         const struct holder *holder = container_of(link, struct holder, link);
         size_t places = holder->places;
 
         if (holder_is_fleet(places, holder->agents)) {
             counts.of_fleets += places;
-            continue;
-        }
-        counts.squares += (uint64_t)places * places;
-        if (places > counts.largest) {
+            counts.squares -= (uint64_t)places * places;
+        } else if (places > counts.largest) {
             counts.largest = places;
             counts.largest_renewing = holder->renewing;
         }
@@ -99,12 +98,14 @@ static void set_place(struct holders *holders, struct holding *holding,
     holding->has_place = has_place;
     if (has_place) {
         holders->places++;
+        holders->squares += 2 * holder->places + 1;
         holder->agents += holding->is_agents;
         holder->renewing += holding->first_renewal_ns != 0;
         if (++holder->places == HOLDER_PLACES_MIN)
             list_add(&holders->sizable, &holder->link);
     } else {
         holders->places--;
+        holders->squares -= 2 * holder->places - 1;
         holder->agents -= holding->is_agents;
         holder->renewing -= holding->first_renewal_ns != 0;
         if (holder->places-- == HOLDER_PLACES_MIN)

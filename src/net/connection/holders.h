@@ -34,6 +34,7 @@ struct holders {
     struct map by_name;
     struct list sizable;
     atomic_size_t places;
+    uint64_t squares; /* the sum of each holder's places squared */
     size_t places_max;
     uint64_t seed;
 };

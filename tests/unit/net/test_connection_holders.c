@@ -1,6 +1,7 @@
 /* Tests which connections two shards close at their limit, over socketpairs. */
 #include "chorad/connection.h"
 
+#include "net/connection/internal.h"
 #include "testing.h"
 
 #include <fcntl.h>
@@ -190,6 +191,9 @@ static void test_even_spread_keeps_its_streams(void **state)
         dial("ABCDEFGH"[fds_n % 8]);
     expect_refusal('z');
     assert_int_equal(count_closed(0, LIMIT + 8), 0);
+    /* Small holders count too, or one with a few more would be an outlier. */
+    assert_in_range(holders_count(&shards->holders).squares, 8 * 6 * 6,
+                    8 * 6 * 6 + 1);
 }
 
 int main(void)

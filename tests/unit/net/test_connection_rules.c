@@ -12,10 +12,8 @@ static void add_holders(struct place_counts *counts, size_t holders,
                         size_t places)
 {
     counts->all += holders * places;
-    if (places < HOLDER_PLACES_MIN)
-        return;
     counts->squares += holders * places * places;
-    if (places > counts->largest)
+    if (places >= HOLDER_PLACES_MIN && places > counts->largest)
         counts->largest = places;
 }
 
@@ -38,6 +36,7 @@ static void test_ranks(void **state)
         /* Evenly spread fleets, and a busy host that has little of the whole. */
         {4, 15000, 0, 0, HOLDER_EVEN, HOLDER_EVEN},
         {8, 250, 50, 1, HOLDER_EVEN, HOLDER_EVEN},
+        {4, 18, 4, 15, HOLDER_EVEN, HOLDER_EVEN},
         {1, 300, 7, 250, HOLDER_EVEN, HOLDER_EVEN},
         {1, 500, 60000, 1, HOLDER_EVEN, HOLDER_EVEN},
         {1, HOLDER_PLACES_MIN - 1, 0, 0, HOLDER_EVEN, HOLDER_EVEN},
