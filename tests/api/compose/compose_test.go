@@ -152,6 +152,7 @@ func TestPlainCluster(t *testing.T) {
 		c.follow("connect-from-the-host")
 		c.connectProject(0)
 		c.follow("add-an-application")
+		c.follow("limit-each-agent")
 		c.keepsQuorum(func() { c.follow("change-a-setting") })
 		l.check()
 
