@@ -58,6 +58,9 @@ bool folder_sizes_match(struct mvcc *mvcc, const struct stored_key *keys,
         .arg = &found};
     bool matches = true;
 
+    /* A real limit has a prefix, and so never meets the empty key, whose range has no end. */
+    if (n > 0 && keys[0].key.len == 0)
+        return true;
     for (const struct stored_key *at = keys; at < keys + n;) {
         struct mvcc_usage sum;
         struct limited_folder folder = {recount_folder(&at, keys + n, &sum), 0};
