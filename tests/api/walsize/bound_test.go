@@ -138,16 +138,22 @@ func TestBackupGetsNoGap(t *testing.T) {
 	harness.RequireUploaded(t, harness.Archive(dir), s)
 }
 
-// etcd 3.7 cannot return after a snapshot record.
-func TestTrialStillReturns(t *testing.T) {
-	t.Parallel()
-	etcd := harness.Tool(t, "etcd")
-	s := harness.Start(t, harness.Options{Binary: etcd})
+// startTrial returns a member that has imported the directory of etcd 3.7.
+func startTrial(t *testing.T) *harness.Server {
+	t.Helper()
+	s := harness.Start(t, harness.Options{Binary: harness.Tool(t, "etcd")})
 	s.AwaitStorageVersion(t)
 	s.Shutdown(t)
 	s.SetBinary(harness.Chorad(t))
 	s.SetArgs(sizeOnly...)
 	s.Restart(t)
+	return s
+}
+
+// etcd 3.7 cannot return after a snapshot record.
+func TestTrialStillReturns(t *testing.T) {
+	t.Parallel()
+	s := startTrial(t)
 	send(t, s, 75, failedSwap)
 	harness.PutOnce(t, s, "trial")
 	s.Shutdown(t)
@@ -158,7 +164,7 @@ func TestTrialStillReturns(t *testing.T) {
 	if _, err := os.Stat(database); err != nil {
 		t.Fatalf("the member has given up etcd's database:\n%s", s.LogTail(20))
 	}
-	s.SetBinary(etcd)
+	s.SetBinary(harness.Tool(t, "etcd"))
 	s.SetArgs()
 	s.Restart(t)
 	harness.RequireKey(t, s, "trial")
@@ -167,12 +173,7 @@ func TestTrialStillReturns(t *testing.T) {
 func TestTrialEndsBeforeTheDiskIsFull(t *testing.T) {
 	harness.ReleaseOnly(t)
 	t.Parallel()
-	s := harness.Start(t, harness.Options{Binary: harness.Tool(t, "etcd")})
-	s.AwaitStorageVersion(t)
-	s.Shutdown(t)
-	s.SetBinary(harness.Chorad(t))
-	s.SetArgs(sizeOnly...)
-	s.Restart(t)
+	s := startTrial(t)
 	send(t, s, 850, failedSwap)
 	awaitPurge(t, s, 10)
 	s.AwaitLog(t, "renamed etcd's database, which is out of date")
