@@ -233,6 +233,8 @@ bool connection_is_closing(const struct connection *connection);
 void *connection_state(const struct connection *connection);
 /* Returns the remote address, "127.0.0.1:40312". The connection owns it. */
 const char *connection_peer(struct connection *connection);
+/* Returns the part of such an address that precedes its port. */
+struct bytes peer_without_port(const char *peer);
 /* Returns false, and aborts the connection, if the client's certificate has been revoked. Also
  * returns false for a connection that is already aborted. */
 bool connection_enforce_certificate(struct connection *connection);
@@ -257,8 +259,6 @@ void connection_note_progress(struct connection *connection);
 
 /* A connection's holder is its first user, or else its address without the port. */
 enum holder_kind { HOLDER_ADDRESS, HOLDER_USER };
-/* Returns that part of the result of connection_peer. */
-struct bytes holder_address_of(const char *peer);
 /* True if the connection counts for its address, and connection_set_user may be called. */
 bool connection_lacks_user(const struct connection *connection);
 /* The user must have been authenticated. */

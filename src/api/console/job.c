@@ -319,8 +319,7 @@ static void on_job_received(struct responder *responder)
 /* "127.0.0.1:40312" -> "127.0.0.1" */
 static char *peer_address(struct arena *arena, const char *peer)
 {
-    const char *port = strrchr(peer, ':');
-    size_t len = port != NULL ? (size_t)(port - peer) : strlen(peer);
+    size_t len = peer_without_port(peer).len;
     char *address = arena_dup(arena, peer, len + 1);
 
     address[len] = '\0';

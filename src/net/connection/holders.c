@@ -8,7 +8,6 @@
 #include "chorad/base/clock.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 /* ---- the table ---- */
 
@@ -123,16 +122,9 @@ static struct holders *lock_holders(const struct connection *c)
     return holders;
 }
 
-struct bytes holder_address_of(const char *peer)
-{
-    const char *port = strrchr(peer, ':');
-
-    return bytes_of(peer, port != NULL ? (size_t)(port - peer) : strlen(peer));
-}
-
 void holding_open(struct connection *c)
 {
-    struct bytes address = holder_address_of(connection_peer(c));
+    struct bytes address = peer_without_port(connection_peer(c));
     struct holders *holders = lock_holders(c);
 
     c->holding.address = ref_holder(holders, HOLDER_ADDRESS, address);

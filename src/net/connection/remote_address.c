@@ -3,6 +3,7 @@
 
 #include "chorad/base/address.h"
 
+#include <string.h>
 #include <sys/socket.h>
 
 const char *connection_peer(struct connection *c)
@@ -17,6 +18,13 @@ const char *connection_peer(struct connection *c)
         (void)address_text(&address, text, sizeof(text));
     c->peer = mem_strdup(text);
     return c->peer;
+}
+
+struct bytes peer_without_port(const char *peer)
+{
+    const char *port = strrchr(peer, ':');
+
+    return bytes_of(peer, port != NULL ? (size_t)(port - peer) : strlen(peer));
 }
 
 void connection_local_address(const struct connection *c, char *out,

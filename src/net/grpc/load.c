@@ -6,8 +6,6 @@
 #include "chorad/base/key_prefix.h"
 #include "chorad/grpc_load.h"
 
-#include <string.h>
-
 void rpc_load_enable(struct rpc_server *server)
 {
     uint64_t seed = random_u64();
@@ -32,16 +30,10 @@ static bool counts_load(const struct rpc_call *pub)
  * connection can close before the call ends. */
 void call_load_open(struct call *call)
 {
-    const char *peer;
-    const char *port;
-
-    if (!counts_load(&call->pub))
-        return;
-    peer = call->transport->peer(call);
-    port = strrchr(peer, ':');
-    top_name_set(
-        &call->load.client, call->pub.shard->load.seed, RPC_LOAD_ADDRESS,
-        bytes_of(peer, port != NULL ? (size_t)(port - peer) : strlen(peer)));
+    if (counts_load(&call->pub))
+        top_name_set(&call->load.client, call->pub.shard->load.seed,
+                     RPC_LOAD_ADDRESS,
+                     peer_without_port(call->transport->peer(call)));
 }
 
 void rpc_load_set_user(const struct rpc_call *pub, struct bytes user)

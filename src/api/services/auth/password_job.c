@@ -4,6 +4,7 @@
 
 #include "chorad/base/cpu.h"
 #include "chorad/base/crc32c.h"
+#include "chorad/connection.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>
@@ -93,11 +94,9 @@ static void compare_on_thread(struct pool_job *pooled)
  * hosts, or other users at that host. */
 static void set_password_caller(struct password_job *job, struct bytes user)
 {
-    const char *peer = rpc_peer(job->call);
-    const char *port = strrchr(peer, ':');
-    size_t len = port != NULL ? (size_t)(port - peer) : strlen(peer);
+    struct bytes host = peer_without_port(rpc_peer(job->call));
 
-    job->caller[0] = crc32c(0, peer, len);
+    job->caller[0] = crc32c(0, host.data, host.len);
     job->caller[1] = crc32c(0, user.data, user.len);
     job->pool.caller = bytes_of(job->caller, sizeof(job->caller));
 }

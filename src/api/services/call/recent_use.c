@@ -54,7 +54,6 @@ static void add_recent_use(struct rpc_call *call, enum recent_measure first,
 {
     struct recent_use *use = services_of(call)->recent_use;
     const struct top_amounts amounts = {.of[TOP_BYTES] = amount};
-
     struct top_name names[2];
     struct auth_who who;
     size_t n = 0;
@@ -63,7 +62,7 @@ static void add_recent_use(struct rpc_call *call, enum recent_measure first,
     if (rpc_connection(call) == NULL)
         return;
     top_name_set(&names[n++], use->seed, HOLDER_ADDRESS,
-                 holder_address_of(rpc_peer(call)));
+                 peer_without_port(rpc_peer(call)));
     if (call_identify(call, &who) == 0 && who.len > 0)
         top_name_set(&names[n++], use->seed, HOLDER_USER, auth_name(&who));
     pthread_mutex_lock(&use->lock);
