@@ -81,7 +81,9 @@ void connection_evict(struct connection *c, enum eviction_reason reason)
 static enum holder_rank rank_in(const struct place_counts *counts,
                                 const struct connection *c)
 {
-    return c->kind == CONNECTION_CLIENT ? holding_rank(c, counts) : HOLDER_EVEN;
+    return c->kind == CONNECTION_CLIENT
+               ? holder_rank_of(counts, holder_of(c)->places)
+               : HOLDER_EVEN;
 }
 
 static bool harms_less(const struct connection *a, const struct connection *b)
@@ -114,6 +116,7 @@ static struct connection *find_idle(struct shard *shard,
         c = container_of(link, struct connection, by_input);
         if (c->aborted || (kind == CONNECTION_CLIENT && !c->holding.has_place))
             continue;
+        holding_check_agent(c);
         rank = rank_in(&counts, c);
         if (holder_loses_idle(rank, shard->now_ns - c->grace_from_ns) &&
             connection_is_evictable(c))

@@ -38,13 +38,13 @@ bool holder_is_fleet(size_t places, size_t agents)
 static bool has_by_far_the_most(const struct place_counts *counts)
 {
     uint64_t largest = counts->largest;
-    uint64_t ranked = counts->all - counts->of_fleets;
+    uint64_t all = counts->all;
 
-    if (largest < HOLDER_PLACES_MIN ||
-        100 * largest < OUTLIER_PERCENT * counts->all)
+    if (largest < HOLDER_PLACES_MIN || 100 * largest < OUTLIER_PERCENT * all ||
+        holder_is_fleet(largest, counts->largest_agents))
         return false;
-    return 100 * largest >= DOMINANT_PERCENT * ranked ||
-           largest * (ranked - largest) >=
+    return 100 * largest >= DOMINANT_PERCENT * all ||
+           largest * (all - largest) >=
                2 * (counts->squares - largest * largest);
 }
 

@@ -14,7 +14,8 @@
  * A healthy fleet with one user, or behind one proxy, can have more connections than a leaker. Its
  * agents would lose their leases if they were displaced. An *agent's connection* renews leases and
  * keeps making calls, whereas a leaked one makes no call after its task. A holder with enough of
- * those is a *fleet*, and ranks as if it had no places. */
+ * those is a *fleet*. While the largest holder is a fleet, no holder has by far the most: the next
+ * one may be healthy too, and must not pay for the fleet's growth. */
 #ifndef CHORAD_CONNECTION_HOLDER_RULES_H
 #define CHORAD_CONNECTION_HOLDER_RULES_H
 
@@ -27,8 +28,8 @@
 
 struct place_counts {
     size_t all;
-    size_t of_fleets; /* the other fields leave these out */
-    size_t largest;   /* of one holder */
+    size_t largest;        /* of one holder */
+    size_t largest_agents; /* those of its connections that are agents' */
     size_t
         largest_renewing; /* those of its connections that have renewed leases */
     /* The sum of each holder's places squared. */

@@ -37,10 +37,11 @@ struct place_counts holders_count(struct holders *holders)
         const struct holder *holder = container_of(link, struct holder, link);
         size_t places = holder->places;
 
-        if (holder_is_fleet(places, holder->agents)) {
-            counts.of_fleets += places;
-            counts.squares -= (uint64_t)places * places;
-        } else if (places > counts.largest) {
+        /* A fleet wins a tie, so that it never has the rank of the largest holder. */
+        if (places > counts.largest ||
+            (places == counts.largest &&
+             holder->agents > counts.largest_agents)) {
+            counts.largest_agents = holder->agents;
             counts.largest = places;
             counts.largest_renewing = holder->renewing;
         }
@@ -144,16 +145,6 @@ void holding_close(struct connection *c)
 const struct holder *holder_of(const struct connection *c)
 {
     return c->holding.user != NULL ? c->holding.user : c->holding.address;
-}
-
-enum holder_rank holding_rank(const struct connection *c,
-                              const struct place_counts *counts)
-{
-    const struct holder *holder = holder_of(c);
-    size_t places = holder->places;
-
-    return holder_rank_of(counts,
-                          holder_is_fleet(places, holder->agents) ? 0 : places);
 }
 
 void holding_take_place(struct connection *c)

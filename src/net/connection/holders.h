@@ -61,11 +61,8 @@ size_t holders_excess(const struct holders *holders);
 void holding_open(struct connection *c);
 void holding_close(struct connection *c);
 const struct holder *holder_of(const struct connection *c);
-/* Returns the rank of the connection's holder. */
-enum holder_rank holding_rank(const struct connection *c,
-                              const struct place_counts *counts);
-/* Decides again whether the connection is an agent's. A leaked session's renewals are input, so
- * it is enough to call this after input. */
+/* Decides again whether the connection is an agent's. Call it after input, and at the limit also
+ * for silent connections. */
 void holding_check_agent(struct connection *c);
 
 /* Gives the connection a place, even beyond the limit. */

@@ -59,7 +59,7 @@ static struct newcomer_facts facts_of_newcomer(
     const struct connection *c, const struct place_counts *counts)
 {
     return (struct newcomer_facts){
-        .rank = holding_rank(c, counts),
+        .rank = holder_rank_of(counts, holder_of(c)->places),
         .is_identified = c->holding.is_identified,
         .has_stream = c->holding.has_stream,
         .is_idle = connection_has_no_request(c) && !backlog_has_unread_input(c),

@@ -306,11 +306,11 @@ func renewForever(t *testing.T, client *clientv3.Client) {
 	})
 }
 
-// The fleet is behind one address, and has far more connections than the leaker.
-func TestLeakerDoesNotDisplaceARunningFleet(t *testing.T) {
+// The fleet is behind one address, and has far more connections than the application and the leaker.
+func TestNothingIsDisplacedBesideALargerFleet(t *testing.T) {
 	t.Parallel()
 	n := byAddress(t)
-	fleet := make([]*clientv3.Client, connectionLimit*3/4)
+	fleet := make([]*clientv3.Client, connectionLimit*2/3)
 	for i := range fleet {
 		fleet[i] = n.innocent.client(t)
 		renewForever(t, fleet[i])
@@ -319,14 +319,18 @@ func TestLeakerDoesNotDisplaceARunningFleet(t *testing.T) {
 	for _, agent := range fleet {
 		register(t, agent)
 	}
-	dials := n.innocent.dials.Load()
-	for range crowd {
-		leakGatewayWatch(t, n.leaker)
+	application := &app{s: n.leaker.s, from: "127.0.0.9"}
+	for range connectionLimit / 4 {
+		renewForever(t, application.client(t))
 	}
-	n.leaker.s.AwaitLog(t, n.logged)
-	renewForever(t, (&app{s: n.leaker.s, from: "127.0.0.9"}).client(t))
-	if lost := n.innocent.dials.Load() - dials; lost != 0 {
-		t.Errorf("the fleet has lost %d connections", lost)
+	// The fleet grows while the leak goes on.
+	for range crowd / 4 {
+		leakGatewayWatch(t, n.leaker)
+		leakGatewayWatch(t, n.innocent)
+	}
+	n.leaker.s.AwaitLog(t, `"cause":"the limit on open files"`)
+	if displaced := n.evictions(t, "displaced"); displaced != 0 {
+		t.Errorf("%d connections were displaced", displaced)
 	}
 }
 

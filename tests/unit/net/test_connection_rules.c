@@ -54,17 +54,18 @@ static void test_ranks(void **state)
     }
 }
 
-static void test_fleets_are_not_ranked(void **state)
+static void test_nothing_is_displaced_beside_a_fleet(void **state)
 {
-    struct place_counts counts = {.all = 900, .of_fleets = 900};
+    struct place_counts counts = {0};
 
     (void)state;
-    assert_int_equal(holder_rank_of(&counts, 0), HOLDER_EVEN);
-    add_holders(&counts, 1, 99);
-    assert_int_equal(holder_rank_of(&counts, 99), HOLDER_EVEN);
     add_holders(&counts, 1, 120);
+    add_holders(&counts, 1, 50);
+    counts.largest_agents = 13;
+    assert_int_equal(holder_rank_of(&counts, 120), HOLDER_EVEN);
+    assert_int_equal(holder_rank_of(&counts, 50), HOLDER_EVEN);
+    counts.largest_agents = 12;
     assert_int_equal(holder_rank_of(&counts, 120), HOLDER_LARGEST);
-    assert_int_equal(holder_rank_of(&counts, 0), HOLDER_SMALL);
     /* A largest holder that renews leases needs four times as many as a newcomer's holder. */
     assert_int_equal(holder_rank_of(&counts, 31), HOLDER_SMALL);
     counts.largest_renewing = 40;
@@ -141,7 +142,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_ranks),
-        cmocka_unit_test(test_fleets_are_not_ranked),
+        cmocka_unit_test(test_nothing_is_displaced_beside_a_fleet),
         cmocka_unit_test(test_an_agent_keeps_calling),
         cmocka_unit_test(test_small_holders_keep_idle_connections),
         cmocka_unit_test(test_newcomer_steps),
