@@ -29,6 +29,10 @@ import (
 const (
 	holderWarning = "closing connections of the user or address that holds the most"
 	watchBody     = `{"create_request":{"key":"dw=="}}`
+	// A connection is an agent's if it makes a call so long after its first renewal, and then
+	// until it has been silent for agentSilence.
+	agentAge     = 3100 * time.Millisecond
+	agentSilence = time.Minute
 )
 
 // app is one application's way to reach a member.
@@ -315,7 +319,7 @@ func TestNothingIsDisplacedBesideALargerFleet(t *testing.T) {
 		fleet[i] = n.innocent.client(t)
 		renewForever(t, fleet[i])
 	}
-	time.Sleep(3100 * time.Millisecond) // only a later call shows that a session is in use
+	time.Sleep(agentAge)
 	for _, agent := range fleet {
 		register(t, agent)
 	}
@@ -344,6 +348,28 @@ func TestLeakedSessionsMakeRoom(t *testing.T) {
 	for i := range 50 {
 		renewForever(t, (&app{s: n.leaker.s, from: fmt.Sprint("127.0.1.", i+1)}).client(t))
 	}
+}
+
+// Each task makes a late call, as one that releases its lock does. The leak then looks like a fleet
+// until its connections have been silent for a minute.
+func TestFinishedTasksCeaseToBeAFleet(t *testing.T) {
+	t.Parallel()
+	n := byAddress(t)
+	tasks := make([]*clientv3.Client, connectionLimit)
+	for i := range tasks {
+		tasks[i] = n.leaker.client(t)
+		renewForever(t, tasks[i])
+	}
+	time.Sleep(agentAge)
+	for _, task := range tasks {
+		register(t, task)
+	}
+	for i := range crowd - connectionLimit {
+		leakGatewayWatch(t, &app{s: n.leaker.s, from: fmt.Sprint("127.0.1.", i+1)})
+	}
+	time.Sleep(agentSilence)
+	n.leaker.s.AwaitLog(t, n.logged)
+	register(t, n.innocent.client(t))
 }
 
 // A login shows no user yet, so it must not count for the newcomer's address.
