@@ -78,18 +78,22 @@ void connection_evict(struct connection *c, enum eviction_reason reason)
     connection_abort(c);
 }
 
-static enum holder_rank rank_in(const struct place_counts *counts,
-                                const struct connection *c)
+static bool may_lose_if_idle(const struct place_counts *counts,
+                             const struct connection *c)
 {
-    return c->kind == CONNECTION_CLIENT
-               ? holder_rank_of(counts, holder_of(c)->places)
-               : HOLDER_EVEN;
+    return c->kind != CONNECTION_CLIENT ||
+           holder_loses_idle(
+               counts, &(struct idle_facts){
+                           .places = holder_of(c)->places,
+                           .renewing = holder_of(c)->renewing,
+                           .has_called = c->holding.calls.last_ns != 0,
+                           .idle_ns = c->shard->now_ns - c->grace_from_ns});
 }
 
 static bool harms_less(const struct connection *a, const struct connection *b)
 {
-    bool a_renews = a->holding.first_renewal_ns != 0;
-    bool b_renews = b->holding.first_renewal_ns != 0;
+    bool a_renews = a->holding.calls.first_renewal_ns != 0;
+    bool b_renews = b->holding.calls.first_renewal_ns != 0;
 
     return a_renews != b_renews ? b_renews : a->input_ns < b->input_ns;
 }
@@ -108,7 +112,6 @@ static struct connection *find_idle(struct shard *shard,
 
     for (unsigned i = 0; i < EVICT_CANDIDATES && link != newest; i++) {
         struct connection *c;
-        enum holder_rank rank;
 
         link = connections->prev;
         list_remove(link);
@@ -117,11 +120,10 @@ static struct connection *find_idle(struct shard *shard,
         if (c->aborted || (kind == CONNECTION_CLIENT && !c->holding.has_place))
             continue;
         holding_check_agent(c);
-        rank = rank_in(&counts, c);
-        if (holder_loses_idle(rank, shard->now_ns - c->grace_from_ns) &&
-            connection_is_evictable(c))
+        if (may_lose_if_idle(&counts, c) && connection_is_evictable(c))
             return c;
-        if (rank == HOLDER_LARGEST &&
+        if (kind == CONNECTION_CLIENT &&
+            holder_rank_of(&counts, holder_of(c)->places) == HOLDER_LARGEST &&
             (*quietest == NULL || harms_less(c, *quietest)))
             *quietest = c;
     }

@@ -6,13 +6,13 @@
 /* Up to three equal holders reach the first share, and an even spread over four does not. */
 #define DOMINANT_PERCENT 30
 #define OUTLIER_PERCENT 10
-/* The calls of a task that has just opened its session do not count. */
-#define AGENT_AGE_MIN_NS (3 * NS_PER_S)
-#define AGENT_SILENCE_MAX_NS NS_PER_MIN
+/* A task makes one burst of calls to open its session, and another to close it. An agent makes a
+ * third. Calls belong to different bursts if they are this far apart. */
+#define CALL_GAP_MIN_NS (3 * NS_PER_S)
 /* An agent connects to every member, but renews its lease at only one. */
 #define FLEET_AGENT_PERCENT 10
-/* A small holder keeps a connection that it uses now and then, but not an abandoned one. */
-#define SMALL_HOLDER_IDLE_NS NS_PER_MIN
+/* A holder keeps a connection that it uses now and then, but not an abandoned one. */
+#define ABANDONED_NS NS_PER_MIN
 /* A client that reconnects at once is refused at most this often. */
 #define NEWCOMER_AGE_MIN_NS (500 * NS_PER_MS)
 /* Time for a few short calls, even after a long wait in the backlog. */
@@ -21,11 +21,23 @@
 /* Half of the dial timeout of etcdctl and of chorad's commands. */
 #define NEWCOMER_OVERDUE_NS NS_PER_S
 
-bool connection_is_agents(uint64_t first_renewal_ns, uint64_t last_call_ns,
-                          uint64_t now_ns)
+static bool is_later_burst(uint64_t earlier_ns, uint64_t call_ns)
 {
-    return last_call_ns >= first_renewal_ns + AGENT_AGE_MIN_NS &&
-           now_ns <= last_call_ns + AGENT_SILENCE_MAX_NS;
+    return earlier_ns != 0 && call_ns >= earlier_ns + CALL_GAP_MIN_NS;
+}
+
+void call_times_add(struct call_times *calls, uint64_t now_ns)
+{
+    if (calls->first_late_ns == 0 &&
+        is_later_burst(calls->first_renewal_ns, now_ns))
+        calls->first_late_ns = now_ns;
+    calls->last_ns = now_ns;
+}
+
+bool connection_is_agents(const struct call_times *calls, uint64_t now_ns)
+{
+    return is_later_burst(calls->first_late_ns, calls->last_ns) &&
+           now_ns <= calls->last_ns + ABANDONED_NS;
 }
 
 bool holder_is_fleet(size_t places, size_t agents)
@@ -33,15 +45,22 @@ bool holder_is_fleet(size_t places, size_t agents)
     return 100 * agents > FLEET_AGENT_PERCENT * places;
 }
 
+/* Beside a fleet, arrivals take places beyond the limit. If those could make another holder the
+ * largest, it would lose them again, over and over. A fleet also wins a tie. */
+size_t holder_weight(size_t places, size_t agents, size_t excess)
+{
+    return holder_is_fleet(places, agents) ? 2 * (places + excess) + 1
+                                           : 2 * places;
+}
+
 /* An outlier has twice as many places as the holder of an average other connection. That average
  * is by connection, so a few single clients do not make an outlier of one of several proxies. */
-static bool has_by_far_the_most(const struct place_counts *counts)
+static bool largest_is_far_ahead(const struct place_counts *counts)
 {
     uint64_t largest = counts->largest;
     uint64_t all = counts->all;
 
-    if (largest < HOLDER_PLACES_MIN || 100 * largest < OUTLIER_PERCENT * all ||
-        holder_is_fleet(largest, counts->largest_agents))
+    if (largest < HOLDER_PLACES_MIN || 100 * largest < OUTLIER_PERCENT * all)
         return false;
     return 100 * largest >= DOMINANT_PERCENT * all ||
            largest * (all - largest) >=
@@ -53,7 +72,8 @@ static bool has_by_far_the_most(const struct place_counts *counts)
 enum holder_rank holder_rank_of(const struct place_counts *counts,
                                 size_t places)
 {
-    if (!has_by_far_the_most(counts))
+    if (!largest_is_far_ahead(counts) ||
+        holder_is_fleet(counts->largest, counts->largest_agents))
         return HOLDER_EVEN;
     if (places >= counts->largest)
         return HOLDER_LARGEST;
@@ -67,9 +87,21 @@ bool holder_is_large(enum holder_rank rank)
     return rank == HOLDER_LARGE || rank == HOLDER_LARGEST;
 }
 
-bool holder_loses_idle(enum holder_rank rank, uint64_t idle_ns)
+/* A client with a session may leave its connections to the other members idle for hours, and
+ * needs them when its own member stops. Beside a fleet, an abandoned connection is therefore
+ * closed only if its holder has many, and hardly any sessions. */
+bool holder_loses_idle(const struct place_counts *counts,
+                       const struct idle_facts *facts)
 {
-    return rank != HOLDER_SMALL || idle_ns >= SMALL_HOLDER_IDLE_NS;
+    bool is_abandoned = facts->idle_ns >= ABANDONED_NS;
+
+    if (!largest_is_far_ahead(counts))
+        return true;
+    if (!holder_is_fleet(counts->largest, counts->largest_agents))
+        return is_abandoned || facts->places >= counts->largest;
+    return !facts->has_called ||
+           (is_abandoned && facts->places >= HOLDER_PLACES_MIN &&
+            !holder_is_fleet(facts->places, facts->renewing));
 }
 
 /* A stream may never end, but its client resumes it. A unary call gets time to complete. */

@@ -15,7 +15,8 @@
  * agents would lose their leases if they were displaced. An *agent's connection* renews leases and
  * keeps making calls, whereas a leaked one makes no call after its task. A holder with enough of
  * those is a *fleet*. While the largest holder is a fleet, no holder has by far the most: the next
- * one may be healthy too, and must not pay for the fleet's growth. */
+ * one may be healthy too, and must not pay for the fleet's growth. The backlog then stops moving,
+ * so a running client must keep its idle connections too: it could not connect again. */
 #ifndef CHORAD_CONNECTION_HOLDER_RULES_H
 #define CHORAD_CONNECTION_HOLDER_RULES_H
 
@@ -28,10 +29,9 @@
 
 struct place_counts {
     size_t all;
-    size_t largest;        /* of one holder */
-    size_t largest_agents; /* those of its connections that are agents' */
-    size_t
-        largest_renewing; /* those of its connections that have renewed leases */
+    size_t largest;          /* of one holder */
+    size_t largest_agents;   /* those of its connections that are agents' */
+    size_t largest_renewing; /* those that have renewed leases */
     /* The sum of each holder's places squared. */
     uint64_t squares;
 };
@@ -43,18 +43,35 @@ enum holder_rank {
     HOLDER_LARGEST /* it has by far the most; equal holders share this rank */
 };
 
-/* Whether a connection counts as an agent's, given the times of its first renewal and of its
- * latest call. */
-bool connection_is_agents(uint64_t first_renewal_ns, uint64_t last_call_ns,
-                          uint64_t now_ns);
+/* The times of one connection's calls. Each is 0 until there is such a call. */
+struct call_times {
+    uint64_t first_renewal_ns;
+    uint64_t first_late_ns; /* some seconds after the first renewal */
+    uint64_t last_ns;
+};
+
+void call_times_add(struct call_times *calls, uint64_t now_ns);
+bool connection_is_agents(const struct call_times *calls, uint64_t now_ns);
+
 bool holder_is_fleet(size_t places, size_t agents);
+/* The largest holder is the one with the highest weight. `excess` is the number of places that
+ * are taken beyond the limit. */
+size_t holder_weight(size_t places, size_t agents, size_t excess);
 
 enum holder_rank holder_rank_of(const struct place_counts *counts,
                                 size_t places);
 bool holder_is_large(enum holder_rank rank);
 
+struct idle_facts {
+    size_t places;   /* of the connection's holder */
+    size_t renewing; /* those of them that have renewed leases */
+    bool has_called;
+    uint64_t idle_ns;
+};
+
 /* Whether an idle connection, past its grace period, may be closed for another one. */
-bool holder_loses_idle(enum holder_rank rank, uint64_t idle_ns);
+bool holder_loses_idle(const struct place_counts *counts,
+                       const struct idle_facts *facts);
 
 struct newcomer_facts {
     enum holder_rank rank;

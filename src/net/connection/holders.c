@@ -29,20 +29,20 @@ void holders_close(struct holders *holders)
 struct place_counts holders_count(struct holders *holders)
 {
     struct place_counts counts = {0};
+    size_t highest = 0;
 
     pthread_mutex_lock(&holders->lock);
     counts.all = holders->places;
     counts.squares = holders->squares;
     LIST_FOR_EACH (link, &holders->sizable) {
         const struct holder *holder = container_of(link, struct holder, link);
-        size_t places = holder->places;
+        size_t weight = holder_weight(holder->places, holder->agents,
+                                      holders_excess(holders));
 
-        /* A fleet wins a tie, so that it never has the rank of the largest holder. */
-        if (places > counts.largest ||
-            (places == counts.largest &&
-             holder->agents > counts.largest_agents)) {
+        if (weight > highest) {
+            highest = weight;
+            counts.largest = holder->places;
             counts.largest_agents = holder->agents;
-            counts.largest = places;
             counts.largest_renewing = holder->renewing;
         }
     }
@@ -100,14 +100,14 @@ static void set_place(struct holders *holders, struct holding *holding,
         holders->places++;
         holders->squares += 2 * holder->places + 1;
         holder->agents += holding->is_agents;
-        holder->renewing += holding->first_renewal_ns != 0;
+        holder->renewing += holding->calls.first_renewal_ns != 0;
         if (++holder->places == HOLDER_PLACES_MIN)
             list_add(&holders->sizable, &holder->link);
     } else {
         holders->places--;
         holders->squares -= 2 * holder->places - 1;
         holder->agents -= holding->is_agents;
-        holder->renewing -= holding->first_renewal_ns != 0;
+        holder->renewing -= holding->calls.first_renewal_ns != 0;
         if (holder->places-- == HOLDER_PLACES_MIN)
             list_remove(&holder->link);
     }
@@ -209,7 +209,7 @@ void connection_note_call(struct connection *c, bool lasts, bool has_users)
 {
     c->holding.has_stream |= lasts;
     c->holding.is_identified |= lasts || !has_users;
-    c->holding.last_call_ns = c->shard->now_ns;
+    call_times_add(&c->holding.calls, c->shard->now_ns);
     holding_check_agent(c);
 }
 
@@ -218,11 +218,11 @@ void connection_note_renewal(struct connection *c)
     bool has_place = c->holding.has_place;
     struct holders *holders;
 
-    if (c->holding.first_renewal_ns != 0)
+    if (c->holding.calls.first_renewal_ns != 0)
         return;
     holders = lock_holders(c);
     set_place(holders, &c->holding, false);
-    c->holding.first_renewal_ns = c->shard->now_ns;
+    c->holding.calls.first_renewal_ns = c->shard->now_ns;
     set_place(holders, &c->holding, has_place);
     pthread_mutex_unlock(&holders->lock);
 }
@@ -233,10 +233,8 @@ void holding_check_agent(struct connection *c)
     bool has_place = holding->has_place;
     struct holders *holders;
 
-    if (holding->first_renewal_ns == 0 ||
-        holding->is_agents == connection_is_agents(holding->first_renewal_ns,
-                                                   holding->last_call_ns,
-                                                   c->shard->now_ns))
+    if (holding->is_agents ==
+        connection_is_agents(&holding->calls, c->shard->now_ns))
         return;
     holders = lock_holders(c);
     set_place(holders, holding, false);

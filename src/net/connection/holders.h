@@ -21,9 +21,8 @@ struct holder {
     struct top_name name;      /* its kind is an enum holder_kind */
     atomic_size_t connections; /* of an address: also those that have a user */
     atomic_size_t places;
-    atomic_size_t agents; /* the places that agents' connections have */
-    atomic_size_t
-        renewing; /* the places whose connections have renewed leases */
+    atomic_size_t agents;   /* the places that agents' connections have */
+    atomic_size_t renewing; /* those of connections that renewed leases */
     /* Of an address: until when its overdue arrivals are closed; see newcomers.c. */
     _Atomic uint64_t refusing_until_ns;
     struct list link; /* in holders.sizable, from HOLDER_PLACES_MIN places */
@@ -42,9 +41,8 @@ struct holders {
 /* A connection's part. All of it is zero for a health check. */
 struct holding {
     struct holder *address;
-    struct holder *user;       /* NULL: none */
-    uint64_t first_renewal_ns; /* 0: it has renewed no lease */
-    uint64_t last_call_ns;
+    struct holder *user; /* NULL: none */
+    struct call_times calls;
     bool is_agents;
     bool has_place;
     bool is_identified; /* these two are as in struct newcomer_facts */

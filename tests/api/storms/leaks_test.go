@@ -29,10 +29,6 @@ import (
 const (
 	holderWarning = "closing connections of the user or address that holds the most"
 	watchBody     = `{"create_request":{"key":"dw=="}}`
-	// A connection is an agent's if it makes a call so long after its first renewal, and then
-	// until it has been silent for agentSilence.
-	agentAge     = 3100 * time.Millisecond
-	agentSilence = time.Minute
 )
 
 // app is one application's way to reach a member.
@@ -310,19 +306,32 @@ func renewForever(t *testing.T, client *clientv3.Client) {
 	})
 }
 
+// startFleet starts clients that renew leases, and then send the two heartbeats that make them agents.
+func startFleet(t *testing.T, a *app, size int) {
+	t.Helper()
+	const callGap = 3100 * time.Millisecond // CALL_GAP_MIN_NS
+	fleet := make([]*clientv3.Client, size)
+	for i := range fleet {
+		fleet[i] = a.client(t)
+		renewForever(t, fleet[i])
+	}
+	for range 2 {
+		time.Sleep(callGap)
+		for _, agent := range fleet {
+			register(t, agent)
+		}
+	}
+}
+
 // The fleet is behind one address, and has far more connections than the application and the leaker.
 func TestNothingIsDisplacedBesideALargerFleet(t *testing.T) {
 	t.Parallel()
 	n := byAddress(t)
-	fleet := make([]*clientv3.Client, connectionLimit*2/3)
-	for i := range fleet {
-		fleet[i] = n.innocent.client(t)
-		renewForever(t, fleet[i])
-	}
-	time.Sleep(agentAge)
-	for _, agent := range fleet {
-		register(t, agent)
-	}
+	startFleet(t, n.innocent, connectionLimit*2/3)
+	poller := &app{s: n.leaker.s, from: "127.0.0.10"}
+	idle := poller.client(t)
+	register(t, idle)
+	dials := poller.dials.Load()
 	application := &app{s: n.leaker.s, from: "127.0.0.9"}
 	for range connectionLimit / 4 {
 		renewForever(t, application.client(t))
@@ -333,8 +342,13 @@ func TestNothingIsDisplacedBesideALargerFleet(t *testing.T) {
 		leakGatewayWatch(t, n.innocent)
 	}
 	n.leaker.s.AwaitLog(t, `"cause":"the limit on open files"`)
+	time.Sleep(2 * gracePeriod)
 	if displaced := n.evictions(t, "displaced"); displaced != 0 {
 		t.Errorf("%d connections were displaced", displaced)
+	}
+	register(t, idle)
+	if poller.dials.Load() != dials {
+		t.Error("a client without a stream has lost its connection")
 	}
 }
 
@@ -350,24 +364,15 @@ func TestLeakedSessionsMakeRoom(t *testing.T) {
 	}
 }
 
-// Each task makes a late call, as one that releases its lock does. The leak then looks like a fleet
-// until its connections have been silent for a minute.
+// Tasks that have made calls for a while look like a fleet until they have been silent for a minute.
 func TestFinishedTasksCeaseToBeAFleet(t *testing.T) {
 	t.Parallel()
 	n := byAddress(t)
-	tasks := make([]*clientv3.Client, connectionLimit)
-	for i := range tasks {
-		tasks[i] = n.leaker.client(t)
-		renewForever(t, tasks[i])
-	}
-	time.Sleep(agentAge)
-	for _, task := range tasks {
-		register(t, task)
-	}
+	startFleet(t, n.leaker, connectionLimit)
 	for i := range crowd - connectionLimit {
 		leakGatewayWatch(t, &app{s: n.leaker.s, from: fmt.Sprint("127.0.1.", i+1)})
 	}
-	time.Sleep(agentSilence)
+	time.Sleep(time.Minute)
 	n.leaker.s.AwaitLog(t, n.logged)
 	register(t, n.innocent.client(t))
 }

@@ -77,23 +77,60 @@ static void test_nothing_is_displaced_beside_a_fleet(void **state)
 
 static void test_an_agent_keeps_calling(void **state)
 {
+    struct call_times calls = {0};
+
     (void)state;
-    assert_false(
-        connection_is_agents(10 * NS_PER_S, 12 * NS_PER_S, 20 * NS_PER_S));
-    assert_true(
-        connection_is_agents(10 * NS_PER_S, 13 * NS_PER_S, 73 * NS_PER_S));
-    assert_false(
-        connection_is_agents(10 * NS_PER_S, 13 * NS_PER_S, 74 * NS_PER_S));
+    for (uint64_t s = 1; s <= 10; s++)
+        call_times_add(&calls, s * NS_PER_S);
+    assert_false(connection_is_agents(&calls, 10 * NS_PER_S));
+    /* A task opens a session, and closes it much later. */
+    calls.first_renewal_ns = 10 * NS_PER_S;
+    call_times_add(&calls, 12 * NS_PER_S);
+    call_times_add(&calls, 40 * NS_PER_S);
+    call_times_add(&calls, 42 * NS_PER_S);
+    assert_false(connection_is_agents(&calls, 42 * NS_PER_S));
+    call_times_add(&calls, 43 * NS_PER_S);
+    assert_true(connection_is_agents(&calls, 103 * NS_PER_S));
+    assert_false(connection_is_agents(&calls, 104 * NS_PER_S));
 }
 
-static void test_small_holders_keep_idle_connections(void **state)
+static void test_excess_does_not_outweigh_a_fleet(void **state)
 {
     (void)state;
-    assert_true(holder_loses_idle(HOLDER_EVEN, NS_PER_S));
-    assert_true(holder_loses_idle(HOLDER_LARGE, NS_PER_S));
-    assert_true(holder_loses_idle(HOLDER_LARGEST, NS_PER_S));
-    assert_false(holder_loses_idle(HOLDER_SMALL, 59 * NS_PER_S));
-    assert_true(holder_loses_idle(HOLDER_SMALL, 60 * NS_PER_S));
+    assert_true(holder_weight(100, 50, 0) > holder_weight(100, 0, 0));
+    assert_true(holder_weight(100, 50, 0) < holder_weight(101, 0, 0));
+    assert_true(holder_weight(100, 50, 32) > holder_weight(132, 0, 32));
+    assert_true(holder_weight(100, 50, 32) < holder_weight(133, 0, 32));
+}
+
+static bool loses_idle(const struct place_counts *counts, size_t places,
+                       size_t renewing, uint64_t idle_s)
+{
+    return holder_loses_idle(
+        counts,
+        &(struct idle_facts){places, renewing, true, idle_s * NS_PER_S});
+}
+
+static void test_which_idle_connections_are_closed(void **state)
+{
+    struct place_counts counts = {0};
+
+    (void)state;
+    add_holders(&counts, 100, 1);
+    assert_true(loses_idle(&counts, 1, 1, 1));
+    add_holders(&counts, 1, 200);
+    assert_true(loses_idle(&counts, 200, 0, 1));
+    assert_false(loses_idle(&counts, 199, 0, 59));
+    assert_true(loses_idle(&counts, 1, 1, 60));
+    /* The largest holder is a fleet. */
+    counts.largest_agents = counts.largest_renewing = 60;
+    assert_false(loses_idle(&counts, 200, 60, 3600));
+    assert_false(loses_idle(&counts, 30, 10, 3600));
+    assert_false(loses_idle(&counts, 1, 0, 3600));
+    assert_false(loses_idle(&counts, 30, 0, 59));
+    assert_true(loses_idle(&counts, 30, 0, 60));
+    assert_true(holder_loses_idle(
+        &counts, &(struct idle_facts){200, 60, false, NS_PER_S}));
 }
 
 static void test_newcomer_steps(void **state)
@@ -144,7 +181,8 @@ int main(void)
         cmocka_unit_test(test_ranks),
         cmocka_unit_test(test_nothing_is_displaced_beside_a_fleet),
         cmocka_unit_test(test_an_agent_keeps_calling),
-        cmocka_unit_test(test_small_holders_keep_idle_connections),
+        cmocka_unit_test(test_excess_does_not_outweigh_a_fleet),
+        cmocka_unit_test(test_which_idle_connections_are_closed),
         cmocka_unit_test(test_newcomer_steps),
     };
 
