@@ -78,16 +78,22 @@ void connection_evict(struct connection *c, enum eviction_reason reason)
     connection_abort(c);
 }
 
+/* Only HTTP/2 has pings. A gRPC client connects to every member, even before it has a call for it. */
+static bool is_established(const struct connection *c)
+{
+    return c->holding.calls.last_ns != 0 || c->protocol->ping != NULL;
+}
+
 static bool may_lose_if_idle(const struct place_counts *counts,
                              const struct connection *c)
 {
     return c->kind != CONNECTION_CLIENT ||
            holder_loses_idle(
-               counts, &(struct idle_facts){
-                           .places = holder_of(c)->places,
-                           .renewing = holder_of(c)->renewing,
-                           .has_called = c->holding.calls.last_ns != 0,
-                           .idle_ns = c->shard->now_ns - c->grace_from_ns});
+               counts, &(struct idle_facts){.places = holder_of(c)->places,
+                                            .renewing = holder_of(c)->renewing,
+                                            .is_established = is_established(c),
+                                            .idle_ns = c->shard->now_ns -
+                                                       c->grace_from_ns});
 }
 
 static bool harms_less(const struct connection *a, const struct connection *b)

@@ -88,19 +88,19 @@ bool holder_is_large(enum holder_rank rank)
 }
 
 /* A client with a session may leave its connections to the other members idle for hours, and
- * needs them when its own member stops. Beside a fleet, an abandoned connection is therefore
- * closed only if its holder has many, and hardly any sessions. */
+ * needs them when its own member stops. Beside a fleet, only the likeliest leaker therefore loses
+ * established connections: the largest other holder, if it has hardly any sessions. */
 bool holder_loses_idle(const struct place_counts *counts,
                        const struct idle_facts *facts)
 {
-    bool is_abandoned = facts->idle_ns >= ABANDONED_NS;
-
     if (!largest_is_far_ahead(counts))
         return true;
     if (!holder_is_fleet(counts->largest, counts->largest_agents))
-        return is_abandoned || facts->places >= counts->largest;
-    return !facts->has_called ||
-           (is_abandoned && facts->places >= HOLDER_PLACES_MIN &&
+        return facts->idle_ns >= ABANDONED_NS ||
+               facts->places >= counts->largest;
+    return !facts->is_established ||
+           (facts->places >= HOLDER_PLACES_MIN &&
+            facts->places >= counts->largest_non_fleet &&
             !holder_is_fleet(facts->places, facts->renewing));
 }
 

@@ -32,6 +32,7 @@ struct place_counts {
     size_t largest;          /* of one holder */
     size_t largest_agents;   /* those of its connections that are agents' */
     size_t largest_renewing; /* those that have renewed leases */
+    size_t largest_non_fleet;
     /* The sum of each holder's places squared. */
     uint64_t squares;
 };
@@ -63,9 +64,9 @@ enum holder_rank holder_rank_of(const struct place_counts *counts,
 bool holder_is_large(enum holder_rank rank);
 
 struct idle_facts {
-    size_t places;   /* of the connection's holder */
-    size_t renewing; /* those of them that have renewed leases */
-    bool has_called;
+    size_t places;       /* of the connection's holder */
+    size_t renewing;     /* those of them that have renewed leases */
+    bool is_established; /* it has made a call, or has begun HTTP/2 */
     uint64_t idle_ns;
 };
 

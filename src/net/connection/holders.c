@@ -39,6 +39,9 @@ struct place_counts holders_count(struct holders *holders)
         size_t weight = holder_weight(holder->places, holder->agents,
                                       holders_excess(holders));
 
+        if (holder->places > counts.largest_non_fleet &&
+            !holder_is_fleet(holder->places, holder->agents))
+            counts.largest_non_fleet = holder->places;
         if (weight > highest) {
             highest = weight;
             counts.largest = holder->places;

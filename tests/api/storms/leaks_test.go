@@ -22,6 +22,7 @@ import (
 	"github.com/gorilla/websocket"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 
 	"chorad.tests/api/harness"
 )
@@ -331,6 +332,9 @@ func TestNothingIsDisplacedBesideALargerFleet(t *testing.T) {
 	poller := &app{s: n.leaker.s, from: "127.0.0.10"}
 	idle := poller.client(t)
 	register(t, idle)
+	standby := poller.client(t).ActiveConnection()
+	standby.Connect()
+	harness.Await(t, "a connection without a call", func() bool { return standby.GetState() == connectivity.Ready })
 	dials := poller.dials.Load()
 	application := &app{s: n.leaker.s, from: "127.0.0.9"}
 	for range connectionLimit / 4 {
@@ -347,9 +351,20 @@ func TestNothingIsDisplacedBesideALargerFleet(t *testing.T) {
 		t.Errorf("%d connections were displaced", displaced)
 	}
 	register(t, idle)
-	if poller.dials.Load() != dials {
+	if poller.dials.Load() != dials || standby.GetState() != connectivity.Ready {
 		t.Error("a client without a stream has lost its connection")
 	}
+}
+
+func TestIdleLeakBesideALargerFleetMakesRoom(t *testing.T) {
+	t.Parallel()
+	n := byAddress(t)
+	startFleet(t, &app{s: n.leaker.s, from: "127.0.0.9"}, connectionLimit*2/3)
+	for range crowd / 2 {
+		leakIdleClient(t, n.leaker)
+	}
+	harness.Await(t, "evictions", func() bool { return n.evictions(t, "idle") >= crowd/2 })
+	register(t, n.innocent.client(t))
 }
 
 // The leak is older than the other clients, and renews leases as a fleet does.

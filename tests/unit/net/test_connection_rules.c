@@ -124,11 +124,12 @@ static void test_which_idle_connections_are_closed(void **state)
     assert_true(loses_idle(&counts, 1, 1, 60));
     /* The largest holder is a fleet. */
     counts.largest_agents = counts.largest_renewing = 60;
+    assert_false(loses_idle(&counts, HOLDER_PLACES_MIN - 1, 0, 3600));
+    counts.largest_non_fleet = 30;
     assert_false(loses_idle(&counts, 200, 60, 3600));
     assert_false(loses_idle(&counts, 30, 10, 3600));
-    assert_false(loses_idle(&counts, 1, 0, 3600));
-    assert_false(loses_idle(&counts, 30, 0, 59));
-    assert_true(loses_idle(&counts, 30, 0, 60));
+    assert_false(loses_idle(&counts, 29, 0, 3600));
+    assert_true(loses_idle(&counts, 30, 0, 1));
     assert_true(holder_loses_idle(
         &counts, &(struct idle_facts){200, 60, false, NS_PER_S}));
 }
