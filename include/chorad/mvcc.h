@@ -273,6 +273,10 @@ struct mvcc_change {
     bool tombstone;
     struct bytes key;
     struct bytes record; /* a tombstone's KeyValue has only the key */
+    /* Only mvcc_txn_changes sets these. A key that did not exist has the version 0. */
+    int64_t lease;
+    int64_t previous_lease;
+    int64_t previous_version;
 };
 typedef int (*mvcc_change_cb)(void *arg, const struct mvcc_change *change);
 

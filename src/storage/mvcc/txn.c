@@ -67,14 +67,25 @@ int mvcc_txn_range(struct mvcc *mvcc, const struct mvcc_range *range,
                     &result->count);
 }
 
-static void list_change(struct txn *txn, struct rev_key at, struct bytes record)
+static void list_change(struct txn *txn, struct rev_key at, struct bytes record,
+                        int64_t lease)
 {
     txn->changes =
         mem_grow(txn->changes, &txn->cap, txn->len + 1, sizeof(*txn->changes));
     txn->changes[txn->len] = (struct mvcc_change){.rev = at.rev,
                                                   .tombstone = at.tombstone,
                                                   .key = record_key(record),
-                                                  .record = record};
+                                                  .record = record,
+                                                  .lease = lease};
+}
+
+static void list_previous_state(struct txn *txn, uint32_t sub, int64_t version,
+                                int64_t lease)
+{
+    if (sub >= MVCC_LISTED_MAX)
+        return;
+    txn->changes[sub].previous_version = version;
+    txn->changes[sub].previous_lease = lease;
 }
 
 static void widen_span(struct mvcc_span *span, const struct tail_entry *entry)
@@ -110,7 +121,7 @@ static struct tail_entry queue_record(struct mvcc *mvcc, struct rev_key at,
     entry.len = record.len & ITEM_BYTES_MAX;
     entry.seq = store_seq(mvcc->store);
     if (txn->len < MVCC_LISTED_MAX)
-        list_change(txn, at, tail_record(&entry));
+        list_change(txn, at, tail_record(&entry), fields->lease);
     txn->len++;
     txn->record_bytes += record.len;
     return entry;
@@ -130,6 +141,7 @@ void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
     struct item_rev put;
     const struct item *item;
     struct item room;
+    int64_t previous_lease = 0;
     bool live;
 
     pthread_rwlock_rdlock(&mvcc->lock);
@@ -138,11 +150,14 @@ void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
     if (live) {
         fields.create_rev = item->created;
         fields.version = item->version + 1;
+        previous_lease = item_lease(item);
     }
     pthread_rwlock_unlock(&mvcc->lock);
 
     /* Copy the value before taking the write lock, which blocks readers. */
     entry = queue_record(mvcc, (struct rev_key){.rev = rev}, &fields);
+    list_previous_state(&mvcc->txn, entry.sub, fields.version - 1,
+                        previous_lease);
     put = (struct item_rev){.main = rev.main,
                             .created = fields.create_rev,
                             .version = fields.version,
@@ -190,7 +205,13 @@ static void tombstone_keys(struct mvcc *mvcc, const struct bytes *keys,
     finger.leaf = NULL;
     pthread_rwlock_wrlock(&mvcc->lock);
     for (size_t i = 0; i < n; i++) {
+        const struct item *item;
+        struct item room;
+
         CHECK(index_finger_seek(&mvcc->index, &finger, keys[i]));
+        item = item_inspect(&finger.leaf->refs[finger.at], &room);
+        list_previous_state(&mvcc->txn, entries[i].sub, item->version,
+                            item_lease(item));
         index_finger_delete(&mvcc->index, &finger, entries[i].main,
                             entries[i].sub);
         tail_push(&mvcc->tail, &entries[i]);
