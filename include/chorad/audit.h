@@ -5,8 +5,10 @@
  *
  *   record    A request and its result, as an AuditRecord (proto/chorad_audit.proto).
  *   line      A record as one line of JSON.
- *   kind      Puts, deletes, administration or refusals. Each kind has its own queue, its
- *             own files and its own share of the log's size.
+ *   kind      Puts, deletes, administration, refusals, rare puts or rare deletes. Each kind
+ *             has its own queue, its own files and its own share of the log's size.
+ *   rare      A change that is not routine (rare.c). Its line is among the puts or the
+ *             deletes like any other, and the rare puts or rare deletes have a copy.
  *   gap       Lines that were lost. A line with the event "gap" takes their place.
  *   position  A record's revision, or else the revision after which it was made.
  *   timeline  The cluster's history ID. A restore starts a new one, and may reuse revisions.
@@ -22,7 +24,7 @@
  *      waits for it, except audit_close for a bounded time.
  *   2. A line that is not written is counted, and becomes part of a gap.
  *   3. A line is printable text, and has no value, password or token.
- *   4. A search sees every line that was queued before it started. */
+ *   4. A search sees every line that was queued before it started, or says that it has not. */
 #ifndef CHORAD_AUDIT_H
 #define CHORAD_AUDIT_H
 
@@ -36,7 +38,9 @@
 #define AUDIT_DELETES CHORAD__AUDIT_KIND__DELETES
 #define AUDIT_ADMIN CHORAD__AUDIT_KIND__ADMIN
 #define AUDIT_REFUSALS CHORAD__AUDIT_KIND__REFUSALS
-#define AUDIT_KINDS 4
+#define AUDIT_RARE_PUTS CHORAD__AUDIT_KIND__RARE_PUTS
+#define AUDIT_RARE_DELETES CHORAD__AUDIT_KIND__RARE_DELETES
+#define AUDIT_KINDS 6
 
 #define AUDIT_OP_PUT CHORAD__AUDIT_KEY__OP__PUT
 #define AUDIT_OP_DELETE CHORAD__AUDIT_KEY__OP__DELETE
@@ -45,6 +49,7 @@
 #define AUDIT_OPS 4
 
 #define AUDIT_EXPIRY_METHOD "LeaseExpiry"
+#define AUDIT_REMOVAL_EVENT "removal"
 #define AUDIT_LIMIT_DEFAULT 100
 #define AUDIT_LIMIT_MAX 1000
 /* The largest encoded AuditMember. */
@@ -66,6 +71,42 @@ static inline int64_t audit_position(const Chorad__AuditRecord *record)
     return record->revision != 0 ? record->revision : record->after_revision;
 }
 
+/* Returns the kind that has the copies of AUDIT_PUTS or AUDIT_DELETES. */
+static inline Chorad__AuditKind audit_rare_kind(Chorad__AuditKind kind)
+{
+    return kind == AUDIT_PUTS ? AUDIT_RARE_PUTS : AUDIT_RARE_DELETES;
+}
+
+/* Reverses audit_rare_kind, and returns the other kinds as they are. */
+static inline Chorad__AuditKind audit_plain_kind(Chorad__AuditKind kind)
+{
+    if (kind == AUDIT_RARE_PUTS)
+        return AUDIT_PUTS;
+    return kind == AUDIT_RARE_DELETES ? AUDIT_DELETES : kind;
+}
+
+/* ---- rare.c: tells rare changes from routine ones; pure ---- */
+
+/* The recent changes of each key, in 1.5 MiB. Set `seed` to a secret, and zero the rest. */
+struct audit_series {
+    uint64_t seed;
+    struct series_set *sets;
+};
+
+/* A revision that a client has created. */
+struct audit_revision {
+    const struct mvcc_change *changes; /* as from mvcc_txn_changes */
+    size_t n;
+    const char *address; /* identifies the client's connection */
+    bool is_txn;
+    uint64_t now_ns; /* monotonic */
+};
+
+/* Counts the revision's changes, and returns whether any of them is rare. */
+bool audit_series_add(struct audit_series *series,
+                      const struct audit_revision *revision);
+void audit_series_close(struct audit_series *series);
+
 /* ---- keys.c: the keys of a record; pure ---- */
 
 /* Collects keys in bounded memory. It lists the first ones, and covers the others with one
@@ -81,6 +122,9 @@ struct audit_keys {
 /* Adds a key, or with `end` a range in which `count` keys have changed. */
 void audit_keys_add(struct audit_keys *keys, Chorad__AuditKey__Op op,
                     struct bytes key, struct bytes end, uint64_t count);
+/* Adds the key of a change from mvcc_txn_changes. */
+void audit_keys_add_change(struct audit_keys *keys,
+                           const struct mvcc_change *change);
 /* Adds the keys and ranges that an encoded request names, in all of its branches. */
 void audit_keys_add_request(struct audit_keys *keys,
                             const ProtobufCMessageDescriptor *type,
@@ -117,6 +161,7 @@ struct audit_config {
     /* The member's data. The log yields free space to it if they share a file system. */
     const char *data_dir;
     const char *wal_dir;
+    bool has_removed_members;
 };
 
 /* Starts the audit thread, which creates the directory. Copies `config`. A directory that
@@ -126,8 +171,8 @@ int audit_open(const struct audit_config *config, struct audit **out,
 /* Waits up to 2 s for the queued lines. All searches must have ended. Accepts NULL. */
 void audit_close(struct audit *audit);
 
-/* Sets the record's time, member and directory, and queues its line. Many similar refusals are only
- * counted, and get one line later. */
+/* Sets the record's time, member and directory, and queues its line, and with `is_rare` a copy.
+ * Many similar refusals are only counted, and get one line later. */
 void audit_write(struct audit *audit, Chorad__AuditRecord *record);
 
 /* Sets the free space below which no puts and refusals are kept, and the lower one for the
@@ -141,6 +186,9 @@ void audit_set_position(struct audit *audit, uint64_t timeline,
                         int64_t revision);
 
 struct audit_search;
+
+/* A search returns what it has found after this time, unless the disk hangs. */
+#define AUDIT_SEARCH_MS 2000
 
 /* Starts a search of this member's files, and copies `query`. Returns NULL if too many
  * searches are waiting. */
@@ -165,7 +213,8 @@ Chorad__AuditMember *audit_search_store(struct mvcc_reader *reader,
                                         int64_t revision, struct arena *arena);
 
 /* Moves the records of response->members to the response, and adds the stored revisions that
- * none of them explains. The response's two revisions must be set. Pure. */
+ * none of them explains. The response's two revisions must be set. `query` is the one that the
+ * members got. Pure. */
 void audit_merge(const Chorad__AuditQuery *query,
                  const Chorad__AuditMember *stored,
                  Chorad__AuditResponse *response, struct arena *arena);

@@ -332,6 +332,7 @@ const struct cluster_member *cluster_find(const struct cluster *cluster,
 const struct cluster_member *cluster_find_at(const struct cluster *cluster,
                                              char *const *urls);
 bool cluster_is_removed(const struct cluster *cluster, uint64_t id);
+size_t cluster_removed_count(const struct cluster *cluster);
 /* Returns Raft's configuration as sorted id arrays, which the caller frees. It can be
  * derived from the members because both change with the same entry, one member at a
  * time, without joint configurations (source: etcd 3.7's buildConfStateFromV3store). */

@@ -19,8 +19,10 @@ struct auditor {
     struct members *members;
     struct audit *log; /* NULL without --audit-log */
     _Atomic uint64_t timeline;
-    struct arena scratch; /* of one record */
-    struct list searches; /* of this member's log */
+    struct audit_series series;
+    size_t removed_members; /* at the last tick */
+    struct arena scratch;   /* of one record */
+    struct list searches;   /* of this member's log */
 };
 
 /* ---- record.c ---- */

@@ -15,8 +15,10 @@ static void check_line(struct bytes line)
     struct audit_matcher matcher;
 
     query.since = 1700000000000;
-    audit_matcher_init(&matcher, &query, 1, 1);
-    (void)audit_matcher_take(&matcher, AUDIT_PUTS, line);
+    query.stored_until = 100;
+    audit_matcher_init(&matcher, &query, 1, 1, query.since);
+    (void)audit_period_take(&matcher, AUDIT_PUTS, line);
+    (void)audit_period_skips(&matcher, AUDIT_PUTS, line);
     audit_matcher_close(&matcher);
 }
 

@@ -1,7 +1,6 @@
 /* Implements "chorad history": turns the flags into a query, and calls chorad.Audit/Search. */
 #include "internal.h"
 
-#include "chorad/backup.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/key_prefix.h"
 #include "chorad/base/quote.h"
@@ -91,10 +90,34 @@ static int read_history_query(struct history_search *c, struct errmsg *msg)
         query->user = audit_binary(bytes_of_string(options->by));
     query->until_revision = (int64_t)options->until_revision;
     query->limit = (uint32_t)options->limit;
-    if (options->since != NULL &&
-        backup_time_parse(options->since, clock_wall_ns() / NS_PER_MS,
-                          &query->since, msg) < 0)
-        return err_wrap(msg, ERR_INVALID, "--since");
+    return 0;
+}
+
+/* Takes the key from the arguments, after those that belong to --since. */
+static int read_history_words(struct history_search *c,
+                              const struct invocation *call, struct errmsg *msg)
+{
+    struct history_options *options = call->options;
+    uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
+    char **args = call->args;
+    int n_args = call->n_args;
+    int err = 0;
+
+    if (options->since != NULL) {
+        char *since =
+            history_join_since(options->since, &args, &n_args, now_ms);
+
+        err = history_parse_since(since, now_ms, &c->query.since, msg);
+        free(since);
+    }
+    if (err < 0)
+        return err_wrap(msg, err, "--since");
+    if (n_args > 1)
+        return err_set(msg, ERR_INVALID,
+                       "there are %d arguments, but the command takes one key; "
+                       "quote a key or a time that has blanks",
+                       n_args);
+    options->key = n_args > 0 ? args[0] : NULL;
     return 0;
 }
 
@@ -127,17 +150,33 @@ static void put_connection_flags(struct buf *out,
         (struct flag_text){connection->config.user, options->user.origin});
 }
 
-static int ask_history(struct admin *admin, const Chorad__AuditQuery *query,
-                       const Chorad__AuditResponse **out, struct errmsg *msg)
+static int call_audit_search(struct admin *admin, Chorad__AuditQuery *query,
+                             const Chorad__AuditResponse **out,
+                             struct errmsg *msg)
 {
     ProtobufCMessage *response = NULL;
+    int err;
+
+    query->now = clock_wall_ns() / NS_PER_MS;
+    err =
+        admin_call_recent(admin, "/chorad.Audit/Search", &query->base,
+                          &chorad__audit_response__descriptor, &response, msg);
+    *out = (const Chorad__AuditResponse *)response;
+    return err;
+}
+
+/* The first search leaves out most routine records, which only few keys need. */
+static int ask_history(struct admin *admin, Chorad__AuditQuery *query,
+                       const Chorad__AuditResponse **out, struct errmsg *msg)
+{
     int err = admin_connect_configured(admin, msg);
 
+    query->may_skip_routine = true;
     if (err == 0)
-        err = admin_call_recent(admin, "/chorad.Audit/Search", &query->base,
-                                &chorad__audit_response__descriptor, &response,
-                                msg);
-    *out = (const Chorad__AuditResponse *)response;
+        err = call_audit_search(admin, query, out, msg);
+    query->may_skip_routine = false;
+    if (err == 0 && (*out)->needs_full_search)
+        err = call_audit_search(admin, query, out, msg);
     if (err == ERR_UNSUPPORTED)
         return err_set(msg, err,
                        "every endpoint that responded is etcd, its gRPC proxy, "
@@ -150,7 +189,7 @@ static int ask_history(struct admin *admin, const Chorad__AuditQuery *query,
     return err;
 }
 
-static int print_history(const struct history_search *c,
+static int print_history(struct history_search *c,
                          const struct tool_connection *connection,
                          struct errmsg *msg)
 {
@@ -161,6 +200,7 @@ static int print_history(const struct history_search *c,
     int err = ask_history(admin, &c->query, &report.found, msg);
 
     if (err == 0) {
+        report.received_ms = clock_wall_ns() / NS_PER_MS;
         put_connection_flags(&flags, &c->options->connection, connection);
         report.needs_password = flag_is_given(c->options->connection.user);
         report.connection_flags = bytes_of(flags.data, flags.len);
@@ -190,9 +230,9 @@ static int history_run(const struct invocation *call)
     if (strcmp(options->write_out, "table") != 0 &&
         !print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    options->key = call->n_args > 0 ? call->args[0] : NULL;
     take_user_condition(&options->connection, &options->by);
-    if (read_history_query(&c, &msg) < 0) {
+    if (read_history_words(&c, call, &msg) < 0 ||
+        read_history_query(&c, &msg) < 0) {
         buf_close(&c.range_end);
         return tool_misuse(msg.text);
     }
@@ -211,11 +251,12 @@ static const struct flag history_flags[] = {
     {"by", FLAG_IN(history_options, by), "NAME", NULL,
      "Show the requests of this user. So does --user without a password."},
     {"since", FLAG_IN(history_options, since), "TIME", NULL,
-     "Show the changes since a time, as 2026-01-31T12:00, or an age, as 15m."},
+     "Show the changes since a local time or an age, such as 2026-01-31,\n"
+     "2026-01-31T12:00, 12:00, today, yesterday or 15m."},
     {"until-revision", FLAG_IN(history_options, until_revision), "N", NULL,
      "Show the changes up to this revision.", .is_positive = true},
     {"limit", FLAG_IN(history_options, limit), "N", "100",
-     "Show the newest N puts, N deletes, and so on. At most 1000.",
+     "Show the newest N puts, N deletes, N rare puts and so on. At most 1000.",
      .is_positive = true},
     REPORT_FORMAT_FLAG(history_options, write_out),
     OWN_MEMBER_FLAG(history_options, connection),
@@ -227,7 +268,8 @@ static const char history_help[] =
     "Searches the audit logs of all members (--audit-log), and the revisions\n"
     "in the store. With only --since or --by, it also shows administration\n"
     "and refused logins. It names the members and the periods whose records\n"
-    "are missing, and ends with the command that reverts the last delete.\n"
+    "are missing. For a key, it ends with the command that reverts its last\n"
+    "delete or overwrite.\n"
     "With authentication, the user needs the root role. Log in with\n"
     "--user NAME:PASSWORD, ETCDCTL_USER or a certificate. Unlike in other\n"
     "commands, --user without a password does not prompt: it acts as --by.";
@@ -235,7 +277,7 @@ static const char history_help[] =
 const struct command history_command = {
     .name = "history",
     .args = "[<key>]",
-    .max_args = 1,
+    .max_args = 8, /* with the words of an unquoted --since */
     .brief = "show who has changed a key of a running cluster, and when",
     .help = history_help,
     .flags = history_flags,

@@ -154,19 +154,49 @@ static void put_history_rows(struct history_table *t,
 
 static bool asks_for_folder(const Chorad__AuditQuery *query)
 {
-    return query->key.len > 0 && query->range_end.len == 0 &&
+    return history_asks_for_key(query) &&
            query->key.data[query->key.len - 1] == '/';
 }
 
-/* Names the user, because --user may have been meant as a login. */
-static void put_no_change(struct buf *out, const Chorad__AuditQuery *query)
+/* Repeats the query, because a word may have been taken for the key, or --user for a login. */
+static void put_searched_keys(struct buf *out,
+                              const struct history_report *report)
 {
-    buf_printf(out, "No change");
+    const Chorad__AuditQuery *query = report->query;
+
+    if (report->prefix.len > 0) {
+        buf_printf(out, " for the %s ",
+                   query->range_end.len > 0 ? "prefix" : "key");
+        quote_shell_word(out, report->prefix);
+    } else {
+        buf_printf(out, " for any key");
+    }
+    if (query->since > 0) {
+        buf_printf(out, " since ");
+        audit_format_time(out, query->since);
+    }
+    if (query->until_revision > 0)
+        buf_printf(out, " up to revision %" PRId64, query->until_revision);
+    else if (query->since == 0)
+        buf_printf(out, " at any time");
+}
+
+static void put_no_change(struct buf *out, const struct history_report *report)
+{
+    const Chorad__AuditQuery *query = report->query;
+    bool is_complete = history_is_complete(report);
+
+    buf_printf(out, is_complete ? "No change"
+                                : "It is unknown whether there was a change");
     if (query->user.len > 0) {
         buf_printf(out, " by the user ");
         quote_shell_word(out, bytes_of(query->user.data, query->user.len));
     }
-    buf_printf(out, " was found.%s\n",
+    if (is_complete)
+        buf_printf(out, " was found");
+    put_searched_keys(out, report);
+    buf_printf(out, ".%s%s\n",
+               is_complete ? "" : " The records have none, but are incomplete.",
                asks_for_folder(query) ? " To include the keys under that name, "
                                         "pass it as --prefix."
                                       : "");
@@ -182,7 +212,7 @@ void history_print_table(struct buf *out, const struct history_report *report)
     if (report->found->n_records > 0)
         put_history_rows(&table, report->found);
     else
-        put_no_change(out, report->query);
+        put_no_change(out, report);
     history_put_notes(&notes, report);
     buf_append(out, "\n", notes.len > 0);
     buf_append(out, notes.data, notes.len);
@@ -229,12 +259,23 @@ static void write_history_members(struct json_writer *w,
     json_end_array(w);
 }
 
+static void write_undo_command(struct json_writer *w, const char *name,
+                               const struct history_report *report,
+                               const Chorad__AuditRecord *record)
+{
+    struct buf command = {0};
+
+    if (record == NULL)
+        return;
+    history_put_undo_command(&command, report, record);
+    json_write_bytes(w, name, bytes_of(command.data, command.len));
+    buf_close(&command);
+}
+
 void history_print_json(struct buf *out, const struct history_report *report)
 {
     const Chorad__AuditResponse *found = report->found;
-    const Chorad__AuditRecord *last = history_last_delete(report);
     struct json_writer w = {.out = out, .after_value = true};
-    struct buf undo = {0};
 
     buf_printf(out, "{\"changes\":[");
     for (size_t i = 0; i < found->n_records; i++) {
@@ -247,12 +288,11 @@ void history_print_json(struct buf *out, const struct history_report *report)
     json_write_i64(&w, "compacted_revision", found->compacted_revision);
     json_write_bool(&w, "has_more", found->has_more);
     json_write_i64(&w, "next_until_revision", found->next_until_revision);
+    json_write_bool(&w, "is_complete", history_is_complete(report));
     write_history_notes(&w, report);
-    if (last != NULL) {
-        history_put_undo_command(&undo, report, last);
-        json_write_bytes(&w, "undo", bytes_of(undo.data, undo.len));
-    }
+    write_undo_command(&w, "undo", report, history_last_delete(report));
+    write_undo_command(&w, "undo_overwrite", report,
+                       history_last_overwrite(report));
     json_end_object(&w);
     buf_printf(out, "\n");
-    buf_close(&undo);
 }

@@ -1,6 +1,6 @@
-/* Chooses the delete that "chorad history" offers to revert, and builds the command. Operators
- * paste that command under stress, so it reverts one revision's deletes and nothing else. The
- * advice names the doubtful cases. */
+/* Chooses the delete or overwrite that "chorad history" offers to revert, and builds the command.
+ * Operators paste that command under stress, so it reverts one revision and nothing else. undo
+ * itself skips the keys that have changed since. */
 #include "internal.h"
 
 #include "chorad/base/hex.h"
@@ -47,10 +47,8 @@ static bool ends_in_lease_id(const Chorad__AuditKey *key)
 static bool looks_like_unlock(const struct history_report *report,
                               const Chorad__AuditRecord *record)
 {
-    bool is_asked_key =
-        report->query->key.len > 0 && report->query->range_end.len == 0;
-
-    return !is_asked_key && record->n_keys == 1 && !is_range_request(record) &&
+    return !history_asks_for_key(report->query) && record->n_keys == 1 &&
+           !is_range_request(record) &&
            record->keys[0]->op == AUDIT_OP_DELETE &&
            ends_in_lease_id(record->keys[0]);
 }
@@ -63,21 +61,76 @@ static bool is_revertible(const Chorad__AuditRecord *record)
            !has_method(record, "Resign");
 }
 
-/* Returns a key in `deleted` that a later revision has deleted again, or NULL. */
-static const Chorad__AuditKey *find_deleted_again(
-    const Chorad__AuditResponse *found, const Chorad__AuditRecord *record,
-    const Chorad__AuditKey *deleted)
+static bool has_deleted_key(const Chorad__AuditRecord *record)
 {
-    for (size_t i = found->n_records; found->records[i - 1] != record; i--) {
-        const Chorad__AuditRecord *later = found->records[i - 1];
+    for (size_t i = 0; i < record->n_keys; i++)
+        if (record->keys[i]->op != AUDIT_OP_PUT)
+            return true;
+    return false;
+}
+
+static bool is_deleted_again(const Chorad__AuditResponse *found, size_t at,
+                             const Chorad__AuditKey *key)
+{
+    for (size_t i = at + 1; i < found->n_records; i++) {
+        const Chorad__AuditRecord *later = found->records[i];
 
         for (size_t j = 0; j < later->n_keys && later->revision != 0; j++)
             if (later->keys[j]->op == AUDIT_OP_DELETE &&
                 later->keys[j]->range_end.len == 0 &&
-                audit_keys_overlap(later->keys[j], deleted))
-                return later->keys[j];
+                audit_keys_overlap(later->keys[j], key))
+                return true;
     }
-    return NULL;
+    return false;
+}
+
+/* Returns false if the list already shows that undo would skip every key that the record has
+ * deleted. An earlier delete is then the better offer. */
+static bool leaves_key_to_restore(const Chorad__AuditResponse *found, size_t at)
+{
+    const Chorad__AuditRecord *record = found->records[at];
+
+    for (size_t i = 0; i < record->n_keys; i++)
+        if (record->keys[i]->op != AUDIT_OP_PUT &&
+            (record->keys[i]->range_end.len > 0 ||
+             !is_deleted_again(found, at, record->keys[i])))
+            return true;
+    return false;
+}
+
+/* Returns the folder directly under the prefix that contains the key, or nothing. */
+static struct bytes subfolder_of(struct bytes prefix, struct bytes key)
+{
+    size_t start = prefix.len + (prefix.data[prefix.len - 1] != '/');
+    const uint8_t *slash =
+        key.len > start ? memchr(key.data + start, '/', key.len - start) : NULL;
+
+    return bytes_of(key.data,
+                    slash != NULL ? (size_t)(slash + 1 - key.data) : 0);
+}
+
+/* Returns whether the search is so broad that the delete is probably not what the operator looks
+ * for: it covers all keys, or other folders than the one in which a single key was deleted. */
+static bool is_incidental(const struct history_report *report,
+                          const Chorad__AuditRecord *record)
+{
+    const Chorad__AuditResponse *found = report->found;
+    struct bytes folder;
+
+    if (history_asks_for_key(report->query) || report->query->user.len > 0)
+        return false;
+    if (report->prefix.len == 0 ||
+        bytes_cmp(report->prefix, bytes_of_string("/")) == 0)
+        return true;
+    if (record->n_keys > 1 || is_range_request(record))
+        return false;
+    folder = subfolder_of(report->prefix, codec_bytes(record->keys[0]->key));
+    for (size_t i = 0; i < found->n_records; i++)
+        if (found->records[i]->n_keys > 0 &&
+            !bytes_has_prefix(codec_bytes(found->records[i]->keys[0]->key),
+                              folder))
+            return true;
+    return false;
 }
 
 const Chorad__AuditRecord *history_last_delete(
@@ -86,18 +139,50 @@ const Chorad__AuditRecord *history_last_delete(
     for (size_t i = report->found->n_records; i > 0; i--) {
         const Chorad__AuditRecord *record = report->found->records[i - 1];
 
-        if (!is_revertible(record) || looks_like_unlock(report, record))
-            continue;
-        for (size_t j = 0; j < record->n_keys; j++) {
-            const Chorad__AuditKey *key = record->keys[j];
-
-            if (key->op != AUDIT_OP_PUT &&
-                (key->range_end.len > 0 ||
-                 find_deleted_again(report->found, record, key) == NULL))
-                return record;
-        }
+        if (is_revertible(record) &&
+            leaves_key_to_restore(report->found, i - 1) &&
+            !looks_like_unlock(report, record))
+            return is_incidental(report, record) ? NULL : record;
     }
     return NULL;
+}
+
+/* Returns the last record before `*end` that has a revision, and moves `*end` to it. */
+static const Chorad__AuditRecord *previous_revision(
+    const Chorad__AuditResponse *found, size_t *end)
+{
+    while (*end > 0) {
+        const Chorad__AuditRecord *record = found->records[--*end];
+
+        if (record->revision != 0 && !record->other_timeline)
+            return record;
+    }
+    return NULL;
+}
+
+static bool is_single_put(const Chorad__AuditRecord *record)
+{
+    return record != NULL && record->n_keys == 1 && !has_deleted_key(record);
+}
+
+/* Reverting a put that has created the key would delete the key. A record without a version is
+ * no such put if the key's previous change was a put too, which only a whole list shows. */
+const Chorad__AuditRecord *history_last_overwrite(
+    const struct history_report *report)
+{
+    size_t end = report->found->n_records;
+    const Chorad__AuditRecord *last = previous_revision(report->found, &end);
+    const Chorad__AuditRecord *before = previous_revision(report->found, &end);
+
+    if (!history_asks_for_key(report->query) || !is_single_put(last))
+        return NULL;
+    if (last->keys[0]->version > 1)
+        return last;
+    return is_single_put(before) && report->query->user.len == 0 &&
+                   before->revision > report->found->next_until_revision &&
+                   before->revision > report->found->compacted_revision
+               ? last
+               : NULL;
 }
 
 /* An argument ends at a zero byte. */
@@ -136,7 +221,7 @@ void history_put_undo_command(struct buf *out,
     quote_shell_word(out, undo_prefix_of(report, record));
     buf_printf(out, " --to-revision %" PRId64 " --until-revision %" PRId64,
                record->revision - 1, record->revision);
-    if (!has_method(record, "DeleteRange"))
+    if (has_deleted_key(record) && !has_method(record, "DeleteRange"))
         buf_printf(out, " --only-deletes");
     buf_printf(out, " --yes");
 }
@@ -171,35 +256,10 @@ static void put_skipped_unlock(struct buf *out,
     }
 }
 
-static void put_outdated_key(struct buf *out,
-                             const struct history_report *report,
-                             const Chorad__AuditRecord *record)
+static void put_delete_advice(struct buf *out,
+                              const struct history_report *report,
+                              const Chorad__AuditRecord *record)
 {
-    const Chorad__AuditKey *key = NULL;
-
-    for (size_t i = 0; i < record->n_keys && key == NULL; i++)
-        if (record->keys[i]->op != AUDIT_OP_PUT)
-            key = find_deleted_again(report->found, record, record->keys[i]);
-    if (key == NULL)
-        return;
-    buf_printf(out, "Later revisions have written and deleted some keys again, "
-                    "such as ");
-    quote_shell_word(out, codec_bytes(key->key));
-    buf_printf(out, ". The command restores their older values too.\n");
-}
-
-void history_put_undo_advice(struct buf *out,
-                             const struct history_report *report)
-{
-    const Chorad__AuditRecord *record = history_last_delete(report);
-
-    if (shows_lease_end(report->found))
-        buf_printf(out, "\nA key that ended with its lease cannot be restored "
-                        "by undo. Its owner must write it again.\n");
-    put_skipped_unlock(out, report, record);
-    if (record == NULL)
-        return;
-    buf_printf(out, "\n");
     if (is_range_request(record) && report->query->key.len > 0) {
         buf_printf(
             out,
@@ -214,7 +274,42 @@ void history_put_undo_advice(struct buf *out,
         "This command restores the keys under its prefix that revision %" PRId64
         " deleted. Omit --yes for a preview.\n",
         record->revision);
-    put_outdated_key(out, report, record);
+}
+
+static bool shows_revertible(const Chorad__AuditResponse *found)
+{
+    for (size_t i = 0; i < found->n_records; i++)
+        if (is_revertible(found->records[i]))
+            return true;
+    return false;
+}
+
+void history_put_undo_advice(struct buf *out,
+                             const struct history_report *report)
+{
+    const Chorad__AuditRecord *overwrite = history_last_overwrite(report);
+    const Chorad__AuditRecord *record =
+        overwrite != NULL ? overwrite : history_last_delete(report);
+
+    if (shows_lease_end(report->found))
+        buf_printf(out, "\nA key that ended with its lease cannot be restored "
+                        "by undo. Its owner must write it again.\n");
+    put_skipped_unlock(out, report, record);
+    if (record == NULL && !history_asks_for_key(report->query) &&
+        shows_revertible(report->found))
+        buf_printf(out, "\nTo undo a delete or an overwrite, run \"chorad "
+                        "history\" with its key.\n");
+    if (record == NULL)
+        return;
+    buf_printf(out, "\n");
+    if (overwrite != NULL)
+        buf_printf(out,
+                   "If revision %" PRId64
+                   " was a mistake, this command reverts "
+                   "its changes under the prefix. Omit --yes for a preview.\n",
+                   record->revision);
+    else
+        put_delete_advice(out, report, record);
     if (record->revision <= report->found->compacted_revision)
         buf_printf(out,
                    "The old values are compacted, so it needs a continuous "

@@ -2,6 +2,7 @@
 #include "node/audit.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/clock.h"
 #include "chorad/base/crc32c.h"
 #include "chorad/codec.h"
 
@@ -12,6 +13,19 @@ void auditor_init(struct auditor *auditor, struct members *members)
 {
     auditor->members = members;
     list_init(&auditor->searches);
+}
+
+/* A removed member takes its records with it. The others note that, for later searches. */
+static void record_member_removal(struct auditor *auditor)
+{
+    size_t removed = cluster_removed_count(auditor->members->domain->cluster);
+    Chorad__AuditRecord record = CHORAD__AUDIT_RECORD__INIT;
+
+    record.kind = AUDIT_ADMIN;
+    record.event = audit_text(AUDIT_REMOVAL_EVENT);
+    if (removed > auditor->removed_members)
+        auditor_record(auditor, &record);
+    auditor->removed_members = removed;
 }
 
 /* The store needs space for a defragmentation and for a snapshot. Only the frequent records
@@ -25,6 +39,7 @@ static void update_auditor(struct auditor *auditor)
         return;
     timeline = standing_identity(members->standing)->history;
     atomic_store(&auditor->timeline, timeline);
+    record_member_removal(auditor);
     audit_set_position(auditor->log, timeline,
                        mvcc_revision(members->domain->mvcc));
     audit_set_reserve(auditor->log,
@@ -41,6 +56,7 @@ int auditor_open(struct auditor *auditor, struct errmsg *msg)
     uint64_t self = auditor->members->domain->member_id;
     /* Peers take the ID itself as a sign of membership, so the log has only its checksum. */
     uint64_t directory = identity_directory(identity, self);
+    size_t removed = cluster_removed_count(auditor->members->domain->cluster);
     const struct audit_config config = {
         .dir = node->audit_dir,
         .max_bytes = node->flags.audit_bytes,
@@ -49,9 +65,12 @@ int auditor_open(struct auditor *auditor, struct errmsg *msg)
         .timeline = identity->history,
         .revision = mvcc_revision(auditor->members->domain->mvcc),
         .data_dir = node->data_dir,
-        .wal_dir = node->wal_dir != NULL ? node->wal_dir : node->data_dir};
+        .wal_dir = node->wal_dir != NULL ? node->wal_dir : node->data_dir,
+        .has_removed_members = removed > 0};
     int err = config.dir != NULL ? audit_open(&config, &auditor->log, msg) : 0;
 
+    auditor->series.seed = random_u64();
+    auditor->removed_members = removed;
     update_auditor(auditor);
     return err;
 }
@@ -62,6 +81,7 @@ void auditor_close(struct auditor *auditor)
     update_auditor(auditor);
     audit_close(auditor->log);
     auditor->log = NULL;
+    audit_series_close(&auditor->series);
     arena_close(&auditor->scratch);
 }
 
@@ -90,9 +110,7 @@ static void add_changed_keys(struct audit_keys *keys, const struct mvcc *mvcc,
 
     CHECK(request->revision == mvcc_revision(mvcc));
     for (size_t i = 0; changes != NULL && i < n; i++)
-        audit_keys_add(keys,
-                       changes[i].tombstone ? AUDIT_OP_DELETE : AUDIT_OP_PUT,
-                       changes[i].key, bytes_of("", 0), 1);
+        audit_keys_add_change(keys, &changes[i]);
     if (changes != NULL)
         return;
     span = mvcc_txn_span(mvcc);
@@ -127,6 +145,21 @@ static void fill_write_record(struct auditor *auditor,
                            request->payload, &auditor->scratch);
 }
 
+static bool is_rare_write(struct auditor *auditor,
+                          const struct node_caller *caller,
+                          const struct node_request *request)
+{
+    struct audit_revision revision = {.address = caller->address,
+                                      .is_txn = request->kind == REQUEST_TXN,
+                                      .now_ns = request->applied_ns};
+
+    if (request->revision == 0)
+        return false;
+    revision.changes =
+        mvcc_txn_changes(auditor->members->domain->mvcc, &revision.n);
+    return audit_series_add(&auditor->series, &revision);
+}
+
 void auditor_record_write(struct auditor *auditor,
                           const struct node_caller *caller,
                           const struct node_request *request)
@@ -136,6 +169,7 @@ void auditor_record_write(struct auditor *auditor,
     record.user = audit_text(caller->user);
     record.address = audit_text(caller->address);
     record.method = audit_text(caller->method);
+    record.is_rare = is_rare_write(auditor, caller, request);
     fill_write_record(auditor, request, &record);
     auditor_record(auditor, &record);
 }

@@ -10,8 +10,9 @@
 
 /* A member that lags behind the sender has not recorded the latest writes yet. */
 #define AUDIT_CATCH_UP_NS (500 * NS_PER_MS)
-#define AUDIT_SEARCH_NS (3 * NS_PER_S)
-#define AUDIT_PEER_TIMEOUT_MS 3500
+/* A search that takes longer than this waits for a disk that hangs. */
+#define AUDIT_SEARCH_NS ((AUDIT_SEARCH_MS + 1000) * NS_PER_MS)
+#define AUDIT_PEER_TIMEOUT_MS (AUDIT_SEARCH_MS + 1500)
 /* Bounds the searches that wait for this member to catch up. */
 #define OWN_SEARCHES_MAX 32
 

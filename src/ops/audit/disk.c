@@ -29,7 +29,7 @@ static int rotate_audit_file(struct audit_file *file, struct errmsg *msg)
     /* The names give the order of the files, even if the clock is set back. */
     if (n > 0 && backups[0].time_ms >= time_ms)
         time_ms = backups[0].time_ms + 1;
-    for (size_t i = AUDIT_BACKUPS - 1; i < n && err == 0; i++)
+    for (size_t i = file->max_backups - 1; i < n && err == 0; i++)
         if (unlink(backups[i].path) != 0 && errno != ENOENT)
             err = err_errno(msg, errno, "%s", backups[i].path);
     name = log_backup_path(file->path, time_ms, false);
@@ -135,20 +135,31 @@ static int try_audit_write(const struct audit_files *files,
     return err;
 }
 
-/* Deletes the oldest file of puts, even the current one. Returns false if there is none. */
-static bool delete_oldest_puts(struct audit_files *files)
+/* Deletes the oldest backup, or else with `even_current` the file. Returns false if there is none. */
+static bool delete_oldest_file(struct audit_file *file, bool even_current)
 {
-    struct audit_file *puts = &files->of[AUDIT_PUTS];
     struct log_backup *backups;
     size_t n;
-    bool has_deleted = log_backups_list(puts->path, false, &backups, &n) == 0 &&
-                       (n > 0 || puts->bytes > 0) &&
-                       unlink(n > 0 ? backups[n - 1].path : puts->path) == 0;
+    bool has_deleted = log_backups_list(file->path, false, &backups, &n) == 0 &&
+                       (n > 0 || (even_current && file->bytes > 0)) &&
+                       unlink(n > 0 ? backups[n - 1].path : file->path) == 0;
 
     if (has_deleted && n == 0)
-        puts->bytes = 0;
+        file->bytes = 0;
     log_backups_free(backups, n);
     return has_deleted;
+}
+
+/* Deletes a file that is worth no more than the lines for `file`. */
+static bool free_audit_disk(struct audit_files *files,
+                            const struct audit_file *file)
+{
+    if (delete_oldest_file(&files->of[AUDIT_PUTS], true))
+        return true;
+    return file != &files->of[AUDIT_PUTS] &&
+           file != &files->of[AUDIT_REFUSALS] &&
+           (delete_oldest_file(&files->of[AUDIT_DELETES], false) ||
+            delete_oldest_file(&files->of[AUDIT_RARE_PUTS], true));
 }
 
 int audit_disk_write(struct audit_files *files, struct audit_file *file,
@@ -157,7 +168,7 @@ int audit_disk_write(struct audit_files *files, struct audit_file *file,
     int err = try_audit_write(files, file, lines, msg);
 
     /* The log may have a disk of its own that is smaller than its size. */
-    if (err == ERR_NOSPC && delete_oldest_puts(files))
+    while (err == ERR_NOSPC && free_audit_disk(files, file))
         err = try_audit_write(files, file, lines, msg);
     return err;
 }

@@ -14,14 +14,20 @@
 /* Enough for the line "stop". */
 #define FILE_TAIL_BYTES 256
 
+/* The files add up to 128 parts, which are 1 MiB each by default. The copies have another
+ * extension, so that a collector of *.log gets each line once. */
 static const struct {
     const char *name;
-    uint64_t eighths; /* of the log's size */
+    const char *extension;
+    unsigned files;
+    uint64_t parts; /* of one file */
 } audit_kinds[AUDIT_KINDS] = {
-    [AUDIT_PUTS] = {"puts", 4},
-    [AUDIT_DELETES] = {"deletes", 2},
-    [AUDIT_ADMIN] = {"admin", 1},
-    [AUDIT_REFUSALS] = {"refusals", 1},
+    [AUDIT_PUTS] = {"puts", "log", 2, 16},
+    [AUDIT_DELETES] = {"deletes", "log", 3, 8},
+    [AUDIT_ADMIN] = {"admin", "log", 4, 4},
+    [AUDIT_REFUSALS] = {"refusals", "log", 4, 4},
+    [AUDIT_RARE_PUTS] = {"rare_puts", "jsonl", 7, 4},
+    [AUDIT_RARE_DELETES] = {"rare_deletes", "jsonl", 6, 2},
 };
 
 void audit_files_init(struct audit_files *files,
@@ -34,13 +40,15 @@ void audit_files_init(struct audit_files *files,
     files->directory = config->directory;
     files->timeline = config->timeline;
     files->revision = config->revision;
+    files->has_removed_members = config->has_removed_members;
     for (size_t kind = 0; kind < AUDIT_KINDS; kind++) {
         const struct metric_label label = {"kind", audit_kinds[kind].name};
         struct audit_file *file = &files->of[kind];
 
-        file->path = mem_printf("%s/%s.log", config->dir, label.value);
-        file->max_bytes = config->max_bytes / 8 * audit_kinds[kind].eighths /
-                          (AUDIT_BACKUPS + 1);
+        file->path = mem_printf("%s/%s.%s", config->dir, label.value,
+                                audit_kinds[kind].extension);
+        file->max_bytes = config->max_bytes / 128 * audit_kinds[kind].parts;
+        file->max_backups = audit_kinds[kind].files - 1;
         file->dropped = metric_counter(
             "chorad_audit_dropped_lines_total",
             "Lines that could not be written to the audit log.", &label, 1);
@@ -257,12 +265,18 @@ static void check_previous_run(struct audit_files *files,
 
 void audit_files_start(struct audit_files *files)
 {
+    /* A log without these files is new or from 0.4.0, and has no line about earlier removals. */
+    bool lacks_removals = files->has_removed_members &&
+                          access(files->of[AUDIT_RARE_DELETES].path, F_OK) != 0;
+
     /* After a failure, the first line reports the error. */
     (void)file_make_dirs(files->dir, NULL);
     for (Chorad__AuditKind kind = 0; kind < AUDIT_KINDS; kind++) {
         check_previous_run(files, kind);
         append_audit_event(files, kind, "start");
     }
+    if (lacks_removals)
+        append_audit_event(files, AUDIT_ADMIN, AUDIT_REMOVAL_EVENT);
 }
 
 void audit_files_stop(struct audit_files *files)

@@ -60,6 +60,7 @@ struct audit_gap {
 struct audit_file {
     char *path;
     uint64_t max_bytes;
+    size_t max_backups;
     /* The size of the current file, and when it was begun, unless another program interferes. */
     uint64_t bytes;
     uint64_t begun_ms;
@@ -78,10 +79,8 @@ struct audit_files {
     _Atomic int64_t revision;
     struct audit_file of[AUDIT_KINDS];
     struct log_rate warnings;
+    bool has_removed_members; /* at startup */
 };
-
-/* The files of one kind are the current one and this many backups. */
-#define AUDIT_BACKUPS 3
 
 /* Does no I/O. */
 void audit_files_init(struct audit_files *files,
@@ -114,7 +113,33 @@ int audit_disk_write(struct audit_files *files, struct audit_file *file,
 void audit_disk_check(const struct audit_files *files,
                       const struct audit_file *file);
 
+/* ---- head.c: pure ---- */
+
+/* The start of a line, which can be read without a parser. */
+struct line_head {
+    const uint8_t *time; /* AUDIT_TIME_LEN bytes, which sort as the times do */
+    int64_t position;
+    bool has_revision;
+    bool is_event;
+};
+
+/* Returns false if the line is damaged. */
+bool audit_read_head(struct bytes line, struct line_head *head);
+/* These remove a line from the text, and return it without its newline. */
+struct bytes audit_take_first_line(struct bytes *lines);
+struct bytes audit_take_last_line(struct bytes *lines);
+
 /* ---- match.c: pure ---- */
+
+/* How far a search has come in one kind. */
+struct kind_cursor {
+    size_t found;
+    size_t found_bytes;
+    /* Of the oldest line so far. It is INT64_MAX unless that line is of the current timeline. */
+    int64_t position;
+    int64_t revision; /* of the oldest line that has its own, or 0 */
+    Chorad__AuditRecord *open_gap; /* the next line bounds its revisions */
+};
 
 /* The state of a search, which gets each kind's lines from the newest to the oldest. */
 struct audit_matcher {
@@ -124,27 +149,50 @@ struct audit_matcher {
     /* Text that a line must contain. They save parsing the other lines. */
     struct buf key_needle;
     struct buf user_needle;
-    struct buf since; /* as in a line; empty for none */
+    struct buf timeline_suffix;
+    /* Times as in a line; empty without a `since`. The period begins at `since` by the slower
+     * of the caller's and the member's clock, and has surely begun at `within`. */
+    struct buf since;
+    struct buf within;
     Chorad__AuditMember result;
     Chorad__AuditCoverage coverage[AUDIT_KINDS];
     Chorad__AuditCoverage *coverages[AUDIT_KINDS];
-    size_t found[AUDIT_KINDS];
-    size_t found_bytes[AUDIT_KINDS];
+    struct kind_cursor cursors[AUDIT_KINDS];
     struct arena arena;   /* of the result */
     struct arena scratch; /* of one line */
 };
 
-/* Borrows `query`. The matcher must not move afterwards. */
+/* Borrows `query`. `now_ms` is the member's clock. The matcher must not move afterwards. */
 void audit_matcher_init(struct audit_matcher *m,
                         const Chorad__AuditQuery *query, uint64_t timeline,
-                        uint32_t directory);
+                        uint32_t directory, uint64_t now_ms);
 void audit_matcher_close(struct audit_matcher *m);
 /* Takes a line without its newline. Returns false once the kind has reached the limit. */
 bool audit_matcher_take(struct audit_matcher *m, Chorad__AuditKind kind,
                         struct bytes line);
-/* Copies a gap to the result, unless that has enough of them. */
+/* Returns the line's record, which is valid until the next call, or NULL if it is damaged. */
+Chorad__AuditRecord *audit_matcher_parse(struct audit_matcher *m,
+                                         Chorad__AuditKind kind,
+                                         struct bytes line);
+/* Copies a gap to the result. If that has many of the kind, it extends their oldest. */
 void audit_matcher_add_gap(struct audit_matcher *m,
                            const Chorad__AuditRecord *gap);
+/* Returns whether the line has the current timeline's ID, without parsing it. */
+bool audit_matcher_is_current(const struct audit_matcher *m, struct bytes line);
+
+/* ---- period.c: pure ---- */
+
+/* Takes the whole lines that precede those of the last call, and matches those in the query's
+ * period. Returns false if no older line of the kind is needed. */
+bool audit_period_take(struct audit_matcher *m, Chorad__AuditKind kind,
+                       struct bytes lines);
+/* Returns whether audit_period_skips can succeed for the query. */
+bool audit_period_may_skip(const struct audit_matcher *m,
+                           Chorad__AuditKind kind);
+/* Returns whether the lines between `line` and those taken so far need not be read. If so,
+ * they count as taken. */
+bool audit_period_skips(struct audit_matcher *m, Chorad__AuditKind kind,
+                        struct bytes line);
 
 /* ---- scan.c: the audit thread only ---- */
 
@@ -154,6 +202,7 @@ struct audit_scan {
     struct audit_files *files;
     const Chorad__AuditQuery *query;
     uint64_t timeline;
+    uint64_t deadline_ns; /* then it returns what it has found */
     bool (*between)(void *arg);
     void *arg;
 };

@@ -144,6 +144,19 @@ void audit_keys_add(struct audit_keys *keys, Chorad__AuditKey__Op op,
     keys->bytes += key.len + end.len;
 }
 
+void audit_keys_add_change(struct audit_keys *keys,
+                           const struct mvcc_change *change)
+{
+    size_t bytes = keys->bytes;
+
+    audit_keys_add(keys, change->tombstone ? AUDIT_OP_DELETE : AUDIT_OP_PUT,
+                   change->key, bytes_of("", 0), 1);
+    /* The key may have become part of a range. */
+    if (keys->bytes > bytes && !change->tombstone &&
+        change->previous_version > 0)
+        keys->items[keys->n - 1]->version = change->previous_version + 1;
+}
+
 static Chorad__AuditKey__Op op_of_message(
     const ProtobufCMessageDescriptor *type)
 {

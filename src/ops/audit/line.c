@@ -1,7 +1,7 @@
 /* Formats a record as JSON. This runs for every write, so it reserves the most that a line can
  * take, and then writes without further checks.
  *
- * A line begins with its time and its position, which match.c reads without a parser:
+ * A line begins with its time and its position, which head.c reads without a parser:
  *
  *   {"time":"2026-01-31T12:00:00.000Z","revision":48,...
  *   {"time":"2026-01-31T12:00:00.000Z","after_revision":48,... */
@@ -13,7 +13,7 @@
 
 /* The names, numbers and punctuation of a line, and of one of its keys. */
 #define LINE_FRAME_BYTES 512
-#define KEY_FRAME_BYTES 96
+#define KEY_FRAME_BYTES 128
 /* A byte becomes at most \\xNN. */
 #define ESCAPED_BYTE_BYTES 5
 #define SECOND_TEXT_LEN (AUDIT_TIME_LEN - 4)
@@ -128,6 +128,7 @@ static char *put_line_key(char *at, const Chorad__AuditKey *key)
         at = put_line_string(at, codec_bytes(key->range_end), true);
     }
     at = put_line_number(put_literal(at, "\""), ",\"count\":", key->count);
+    at = put_line_number(at, ",\"version\":", (uint64_t)key->version);
     return put_literal(at, "}");
 }
 

@@ -35,6 +35,7 @@ struct audit_search {
     struct arena arena;
     const Chorad__AuditQuery *query;
     uint64_t timeline;
+    uint64_t deadline_ns;
     struct buf result;
     bool is_done;
     bool is_abandoned;
@@ -139,9 +140,12 @@ static bool continue_audit_search(void *arg)
 static void run_first_search(struct audit *audit)
 {
     struct audit_search *search = first_audit_search(audit);
-    const struct audit_scan scan = {&audit->files, search->query,
-                                    search->timeline, continue_audit_search,
-                                    audit};
+    const struct audit_scan scan = {.files = &audit->files,
+                                    .query = search->query,
+                                    .timeline = search->timeline,
+                                    .deadline_ns = search->deadline_ns,
+                                    .between = continue_audit_search,
+                                    .arg = audit};
 
     pthread_mutex_unlock(&audit->lock);
     (void)drain_audit_queues(audit, true);
@@ -271,25 +275,34 @@ void audit_close(struct audit *audit)
 
 /* ---- lines ---- */
 
-/* Returns true for the first line that the queue drops. */
-static bool queue_audit_line(struct audit *audit,
-                             const Chorad__AuditRecord *record)
+/* Returns true for the first line that the queue drops. `line` is the record's line, or empty
+ * until this function has queued one. */
+static bool queue_audit_line(struct audit *audit, Chorad__AuditKind kind,
+                             const Chorad__AuditRecord *record,
+                             struct bytes *line)
 {
-    struct audit_queue *queue = &audit->queues[record->kind];
+    struct audit_queue *queue = &audit->queues[kind];
+    size_t start = queue->lines.len;
 
-    if (queue->lines.len < AUDIT_QUEUE_BYTES) {
-        audit_format(&queue->lines, record);
-        buf_append(&queue->lines, "\n", 1);
+    if (start >= AUDIT_QUEUE_BYTES) {
+        metric_inc(audit->files.of[kind].dropped);
+        if (queue->dropped++ == 0)
+            queue->dropped_since_ms = record->time;
+        return queue->dropped == 1;
+    }
+    if (line->len > 0) {
+        buf_append(&queue->lines, line->data, line->len);
         return false;
     }
-    metric_inc(audit->files.of[record->kind].dropped);
-    if (queue->dropped++ == 0)
-        queue->dropped_since_ms = record->time;
-    return queue->dropped == 1;
+    audit_format(&queue->lines, record);
+    buf_append(&queue->lines, "\n", 1);
+    *line = bytes_of(queue->lines.data + start, queue->lines.len - start);
+    return false;
 }
 
 void audit_write(struct audit *audit, Chorad__AuditRecord *record)
 {
+    struct bytes line = {0};
     bool begins_gap = false;
     bool wakes;
 
@@ -300,7 +313,10 @@ void audit_write(struct audit *audit, Chorad__AuditRecord *record)
     CHECK(!audit->is_stopping);
     if (record->kind != AUDIT_REFUSALS ||
         summary_admits(&audit->summary, record, clock_mono_ns()))
-        begins_gap = queue_audit_line(audit, record);
+        begins_gap = queue_audit_line(audit, record->kind, record, &line);
+    if (record->is_rare)
+        begins_gap |= queue_audit_line(audit, audit_rare_kind(record->kind),
+                                       record, &line);
     wakes = audit->is_idle;
     audit->is_idle = false;
     pthread_mutex_unlock(&audit->lock);
@@ -340,6 +356,7 @@ struct audit_search *audit_search_start(struct audit *audit,
 
     search->query = (void *)codec_copy(&query->base, &search->arena);
     search->timeline = timeline;
+    search->deadline_ns = clock_mono_ns() + AUDIT_SEARCH_MS * NS_PER_MS;
     pthread_mutex_lock(&audit->lock);
     has_room = audit->n_searches < AUDIT_SEARCHES_MAX;
     if (has_room) {

@@ -2,11 +2,13 @@
  * the others are parsed. */
 #include "internal.h"
 
-#include "chorad/base/decimal.h"
-#include "chorad/base/quote.h"
 #include "chorad/codec.h"
 
-#define MATCHED_GAPS_MAX 40
+#include <inttypes.h>
+
+#define KIND_GAPS_MAX 10
+/* A line is made within this time of its revision's commit. */
+#define RECORD_DELAY_MS 10000
 /* Leaves room for the gaps, and for the last record of each kind. */
 #define MATCHED_BYTES_MAX (AUDIT_RESULT_BYTES_MAX / AUDIT_KINDS * 3 / 4)
 
@@ -39,9 +41,22 @@ static struct bytes shared_key_start(const Chorad__AuditQuery *query)
     return bytes_of(key.data, len);
 }
 
+static void set_matched_period(struct audit_matcher *m, uint64_t now_ms)
+{
+    uint64_t since = m->query->since;
+    uint64_t age = m->query->now > since ? m->query->now - since : 0;
+    uint64_t own = now_ms > age ? now_ms - age : 0;
+
+    if (m->query->now == 0)
+        own = since;
+    audit_format_time(&m->since, own < since ? own : since);
+    audit_format_time(&m->within,
+                      (own > since ? own : since) + RECORD_DELAY_MS);
+}
+
 void audit_matcher_init(struct audit_matcher *m,
                         const Chorad__AuditQuery *query, uint64_t timeline,
-                        uint32_t directory)
+                        uint32_t directory, uint64_t now_ms)
 {
     *m = (struct audit_matcher){.query = query,
                                 .timeline = timeline,
@@ -50,11 +65,13 @@ void audit_matcher_init(struct audit_matcher *m,
     for (size_t kind = 0; kind < AUDIT_KINDS; kind++) {
         chorad__audit_coverage__init(&m->coverage[kind]);
         m->coverages[kind] = &m->coverage[kind];
+        m->cursors[kind].position = INT64_MAX;
     }
+    m->result.now = now_ms;
     m->result.coverage = m->coverages;
     m->result.n_coverage = AUDIT_KINDS;
-    m->result.gaps =
-        (void *)arena_alloc(&m->arena, MATCHED_GAPS_MAX * sizeof(void *));
+    m->result.gaps = (void *)arena_alloc(
+        &m->arena, sizeof(void *) * AUDIT_KINDS * KIND_GAPS_MAX);
     m->result.records = (void *)arena_alloc(
         &m->arena, AUDIT_KINDS * audit_limit(query) * sizeof(void *));
     if (query->key.len > 0) {
@@ -67,60 +84,31 @@ void audit_matcher_init(struct audit_matcher *m,
         audit_format_key(&m->user_needle, codec_bytes(query->user));
         buf_append(&m->user_needle, "\"", 1);
     }
+    buf_printf(&m->timeline_suffix, ",\"timeline\":\"%016" PRIx64 "\"}",
+               timeline);
     if (query->since > 0)
-        audit_format_time(&m->since, query->since);
+        set_matched_period(m, now_ms);
 }
 
 void audit_matcher_close(struct audit_matcher *m)
 {
     buf_close(&m->key_needle);
     buf_close(&m->user_needle);
+    buf_close(&m->timeline_suffix);
     buf_close(&m->since);
+    buf_close(&m->within);
     arena_close(&m->arena);
     arena_close(&m->scratch);
 }
 
 /* ---- the text of a line ---- */
 
-struct line_head {
-    const uint8_t *time;
-    int64_t position;
-    bool has_revision;
-    bool is_event;
-};
-
-static bool skip_line_text(struct bytes *line, const char *text)
+bool audit_matcher_is_current(const struct audit_matcher *m, struct bytes line)
 {
-    size_t len = strlen(text);
+    size_t len = m->timeline_suffix.len;
 
-    if (line->len < len || memcmp(line->data, text, len) != 0)
-        return false;
-    *line = bytes_of(line->data + len, line->len - len);
-    return true;
-}
-
-static bool read_line_head(struct bytes line, struct line_head *head)
-{
-    const uint8_t *comma;
-    uint64_t position;
-
-    if (!skip_line_text(&line, "{\"time\":\"") || line.len <= AUDIT_TIME_LEN ||
-        line.data[line.len - 1] != '}')
-        return false;
-    *head = (struct line_head){.time = line.data};
-    line = bytes_of(line.data + AUDIT_TIME_LEN, line.len - AUDIT_TIME_LEN);
-    head->has_revision = skip_line_text(&line, "\",\"revision\":");
-    if (!head->has_revision && !skip_line_text(&line, "\",\"after_revision\":"))
-        return false;
-    comma = memchr(line.data, ',', line.len);
-    if (comma == NULL ||
-        !decimal_parse(bytes_of(line.data, (size_t)(comma - line.data)),
-                       &position))
-        return false;
-    head->position = (int64_t)position;
-    line = bytes_of(comma, line.len - (size_t)(comma - line.data));
-    head->is_event = skip_line_text(&line, ",\"event\":");
-    return true;
+    return line.len >= len && memcmp(line.data + line.len - len,
+                                     m->timeline_suffix.data, len) == 0;
 }
 
 static bool line_has(struct bytes line, const void *text, size_t len)
@@ -145,18 +133,16 @@ static bool line_may_match(const struct audit_matcher *m, struct bytes line,
 
 /* ---- records ---- */
 
-static Chorad__AuditRecord *parse_matched_line(struct audit_matcher *m,
-                                               Chorad__AuditKind kind,
-                                               struct bytes line)
+Chorad__AuditRecord *audit_matcher_parse(struct audit_matcher *m,
+                                         Chorad__AuditKind kind,
+                                         struct bytes line)
 {
     Chorad__AuditRecord *record;
 
     arena_reset(&m->scratch);
     record = audit_parse(line, &m->scratch);
-    if (record == NULL) {
-        m->result.damaged_lines++;
+    if (record == NULL)
         return NULL;
-    }
     record->kind = kind;
     /* A line has no timeline while the cluster has none, as under an etcd leader. */
     record->other_timeline =
@@ -169,13 +155,36 @@ static Chorad__AuditRecord *parse_matched_line(struct audit_matcher *m,
 void audit_matcher_add_gap(struct audit_matcher *m,
                            const Chorad__AuditRecord *gap)
 {
+    struct kind_cursor *cursor = &m->cursors[gap->kind];
+    Chorad__AuditRecord *oldest = NULL;
     size_t of_kind = 0;
 
-    for (size_t i = 0; i < m->result.n_gaps; i++)
-        of_kind += m->result.gaps[i]->kind == gap->kind;
-    if (of_kind < MATCHED_GAPS_MAX / AUDIT_KINDS)
-        m->result.gaps[m->result.n_gaps++] =
-            (void *)codec_copy(&gap->base, &m->arena);
+    for (size_t i = 0; i < m->result.n_gaps; i++) {
+        if (m->result.gaps[i]->kind == gap->kind) {
+            oldest = m->result.gaps[i];
+            of_kind++;
+        }
+    }
+    if (of_kind < KIND_GAPS_MAX) {
+        oldest = (void *)codec_copy(&gap->base, &m->arena);
+        oldest->lost_before = cursor->revision;
+        m->result.gaps[m->result.n_gaps++] = oldest;
+    } else {
+        oldest->since = gap->since;
+        oldest->count = 0;
+        oldest->lost_after = 0;
+    }
+    cursor->open_gap = oldest;
+}
+
+static void add_matched_event(struct audit_matcher *m,
+                              const Chorad__AuditRecord *record)
+{
+    if (strcmp(record->event, "gap") == 0)
+        audit_matcher_add_gap(m, record);
+    else if (strcmp(record->event, AUDIT_REMOVAL_EVENT) == 0 &&
+             m->result.removal == NULL)
+        m->result.removal = (void *)codec_copy(&record->base, &m->arena);
 }
 
 /* Removes the keys outside the query's range. Returns whether the record matches. */
@@ -195,33 +204,38 @@ static bool add_matched_record(struct audit_matcher *m,
                                const Chorad__AuditRecord *record)
 {
     Chorad__AuditKind kind = record->kind;
+    struct kind_cursor *cursor = &m->cursors[kind];
 
-    if (m->found[kind] == audit_limit(m->query) ||
-        m->found_bytes[kind] > MATCHED_BYTES_MAX) {
+    if (cursor->found == audit_limit(m->query) ||
+        cursor->found_bytes > MATCHED_BYTES_MAX) {
         m->coverage[kind].has_more = true;
         m->coverage[kind].omitted_revision =
             record->other_timeline ? 0 : audit_position(record);
         return false;
     }
-    m->found[kind]++;
-    m->found_bytes[kind] += protobuf_c_message_get_packed_size(&record->base);
+    cursor->found++;
+    cursor->found_bytes += protobuf_c_message_get_packed_size(&record->base);
     m->result.records[m->result.n_records++] =
         (void *)codec_copy(&record->base, &m->arena);
     return true;
 }
 
-/* A line before the query's time shows that all lower revisions are older too. */
-static void note_older_line(struct audit_matcher *m, Chorad__AuditKind kind,
-                            struct bytes line, int64_t position)
+static void advance_kind_cursor(struct audit_matcher *m,
+                                struct kind_cursor *cursor, struct bytes line,
+                                const struct line_head *head)
 {
-    const Chorad__AuditRecord *record;
+    int64_t *within = &m->result.revision_within;
 
-    if (position <= m->result.revision_before)
+    if (cursor->open_gap != NULL)
+        cursor->open_gap->lost_after = head->position;
+    cursor->open_gap = NULL;
+    if (!head->has_revision)
         return;
-    record = parse_matched_line(m, kind, line);
-    /* A summary's position is that of its first refusal, which is only lower. */
-    if (record != NULL && !record->other_timeline)
-        m->result.revision_before = position;
+    cursor->revision = head->position;
+    if (m->within.len > 0 && (*within == 0 || head->position < *within) &&
+        memcmp(head->time, m->within.data, AUDIT_TIME_LEN) >= 0 &&
+        audit_matcher_is_current(m, line))
+        *within = head->position;
 }
 
 bool audit_matcher_take(struct audit_matcher *m, Chorad__AuditKind kind,
@@ -230,20 +244,19 @@ bool audit_matcher_take(struct audit_matcher *m, Chorad__AuditKind kind,
     Chorad__AuditRecord *record;
     struct line_head head;
 
-    if (!read_line_head(line, &head)) {
+    if (!audit_read_head(line, &head)) {
         m->result.damaged_lines++;
         return true;
     }
-    if (m->since.len == AUDIT_TIME_LEN &&
-        memcmp(head.time, m->since.data, AUDIT_TIME_LEN) < 0) {
-        note_older_line(m, kind, line, head.position);
-        return true;
-    }
+    advance_kind_cursor(m, &m->cursors[kind], line, &head);
     if (!head.is_event && !line_may_match(m, line, &head))
         return true;
-    record = parse_matched_line(m, kind, line);
-    if (record != NULL && strcmp(record->event, "gap") == 0)
-        audit_matcher_add_gap(m, record);
-    return record == NULL || head.is_event || !keep_matching_keys(m, record) ||
-           add_matched_record(m, record);
+    record = audit_matcher_parse(m, kind, line);
+    if (record == NULL)
+        m->result.damaged_lines++;
+    else if (head.is_event)
+        add_matched_event(m, record);
+    else if (keep_matching_keys(m, record))
+        return add_matched_record(m, record);
+    return true;
 }

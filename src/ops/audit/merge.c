@@ -2,7 +2,8 @@
  *
  * Each source has returned only its newest matches of each kind. The merged list of a kind
  * therefore begins after the newest revision that any source has left out. Within that list,
- * a stored revision without a record really has none. */
+ * a stored revision without a record really has none. A rare change may arrive twice, and is
+ * kept if it is within the limit of either kind. */
 #include "internal.h"
 
 #include <stdlib.h>
@@ -21,7 +22,6 @@ struct audit_merger {
     struct merged_record *merged;
     size_t n;
     int64_t omitted[AUDIT_KINDS]; /* the newest revision that is left out */
-    int64_t revision_before;
 };
 
 static void take_merged_record(struct audit_merger *m,
@@ -45,8 +45,23 @@ static void note_coverage(struct audit_merger *m,
          kind++)
         if (source->coverage[kind]->has_more)
             note_omitted(m, kind, source->coverage[kind]->omitted_revision);
-    if (source->revision_before > m->revision_before)
-        m->revision_before = source->revision_before;
+}
+
+/* Finds the last revision before the query's time. If a wrong clock makes the members disagree,
+ * the lower revision counts, so that the store shows the others. */
+static void find_revision_before(Chorad__AuditResponse *out)
+{
+    for (size_t i = 0; i < out->n_members; i++)
+        if (out->members[i]->revision_before > out->revision_before)
+            out->revision_before = out->members[i]->revision_before;
+    for (size_t i = 0; i < out->n_members; i++) {
+        int64_t within = out->members[i]->revision_within;
+
+        if (within > 0 && within <= out->revision_before) {
+            out->revision_before = within - 1;
+            out->has_wrong_times = true;
+        }
+    }
 }
 
 static int compare_with_stored(const void *revision, const void *item)
@@ -81,6 +96,19 @@ static bool has_only_ranges(const Chorad__AuditRecord *record)
     return true;
 }
 
+/* Returns whether the store's limit may have left out the record's revision. */
+static bool is_beyond_stored(const struct audit_merger *m,
+                             const Chorad__AuditRecord *record)
+{
+    size_t kind = AUDIT_PUTS;
+
+    for (size_t i = 0; i < record->n_keys; i++)
+        if (record->keys[i]->op != AUDIT_OP_PUT)
+            kind = AUDIT_DELETES;
+    return kind < m->stored->n_coverage &&
+           record->revision <= m->stored->coverage[kind]->omitted_revision;
+}
+
 /* The store knows exactly which keys a revision has changed, while a record may only have a
  * range. Returns false if the record is not to be shown. One that contradicts the store is of a
  * revision that has been reused, as after a rollback to a copy of the data. */
@@ -95,7 +123,8 @@ static bool confirm_by_store(struct audit_merger *m,
         stored = (void *)bsearch(
             &record->revision, (const void *)m->stored->records,
             m->stored->n_records, sizeof(void *), compare_with_stored);
-    if (stored == NULL && !is_stored_whole)
+    if (stored == NULL &&
+        (!is_stored_whole || (record->is_rare && is_beyond_stored(m, record))))
         return true;
     if (stored == NULL &&
         (has_only_ranges(record) || record->revision <= m->omitted[AUDIT_PUTS]))
@@ -105,7 +134,10 @@ static bool confirm_by_store(struct audit_merger *m,
     if (record->other_timeline)
         return true;
     m->is_explained[stored - m->stored->records] = true;
+    record->is_stored = true;
     if (is_stored_whole) {
+        if (record->n_keys == 1 && (*stored)->n_keys == 1)
+            (*stored)->keys[0]->version = record->keys[0]->version;
         record->keys = (*stored)->keys;
         record->n_keys = (*stored)->n_keys;
     }
@@ -127,11 +159,14 @@ static bool is_of_another_member(const Chorad__AuditResponse *response,
 static void merge_member_record(struct audit_merger *m,
                                 Chorad__AuditRecord *record)
 {
+    int64_t omitted;
+
     if ((unsigned)record->kind >= AUDIT_KINDS)
         return;
+    omitted = m->omitted[record->kind];
+    record->is_rare = record->kind != audit_plain_kind(record->kind);
+    record->kind = audit_plain_kind(record->kind);
     if (!record->other_timeline) {
-        int64_t omitted = m->omitted[record->kind];
-
         /* Records without a revision can share their position with an omitted one. */
         if (record->revision != 0 ? record->revision <= omitted
                                   : record->after_revision < omitted)
@@ -150,10 +185,15 @@ static void merge_unexplained(struct audit_merger *m)
         Chorad__AuditRecord *record = m->stored->records[i];
 
         /* The record of a put is among the deletes if its transaction has a delete. */
-        if (!m->is_explained[i] && record->revision > m->revision_before &&
-            record->revision > m->omitted[record->kind] &&
-            record->revision > m->omitted[AUDIT_DELETES])
-            take_merged_record(m, record);
+        if (m->is_explained[i] || record->revision <= m->out->revision_before ||
+            record->revision <= m->omitted[record->kind] ||
+            record->revision <= m->omitted[audit_rare_kind(record->kind)] ||
+            record->revision <= m->omitted[AUDIT_DELETES])
+            continue;
+        take_merged_record(m, record);
+        if (record->revision > m->query->stored_after &&
+            record->revision <= m->query->stored_until)
+            m->out->needs_full_search = true;
     }
 }
 
@@ -174,11 +214,21 @@ static int compare_merged_records(const void *a, const void *b)
     ORDER_BY(audit_position(x), audit_position(y));
     ORDER_BY(x->revision == 0, y->revision == 0);
     ORDER_BY(x->time, y->time);
+    ORDER_BY(x->member, y->member);
+    ORDER_BY(x->is_rare, y->is_rare);
     ORDER_BY(second->taken, first->taken);
     return 0;
 }
 
-/* Gives the newest records of each kind to the response. */
+static bool is_copy_of(const Chorad__AuditRecord *copy,
+                       const Chorad__AuditRecord *record)
+{
+    return copy->is_rare && copy->revision == record->revision &&
+           copy->time == record->time && copy->member == record->member;
+}
+
+/* Gives the newest records of each kind to the response. A copy replaces its original, which
+ * is sorted just before it. */
 static void trim_merged_records(struct audit_merger *m)
 {
     Chorad__AuditResponse *out = m->out;
@@ -187,8 +237,15 @@ static void trim_merged_records(struct audit_merger *m)
 
     for (size_t i = m->n; i > 0; i--) {
         Chorad__AuditRecord *record = m->merged[i - 1].record;
+        bool fits = kept[record->kind]++ < audit_limit(m->query);
 
-        if (kept[record->kind]++ < audit_limit(m->query))
+        if (record->is_rare)
+            fits =
+                kept[audit_rare_kind(record->kind)]++ < audit_limit(m->query);
+        if (record->is_rare && i > 1 &&
+            is_copy_of(record, m->merged[i - 2].record))
+            i--;
+        if (fits)
             out->records[--first] = record;
         else
             note_omitted(m, record->kind,
@@ -213,9 +270,15 @@ void audit_merge(const Chorad__AuditQuery *query,
         note_coverage(&m, response->members[i]);
         most += response->members[i]->n_records;
     }
+    find_revision_before(response);
+    /* A compaction during the search may have removed revisions whose records were skipped. */
+    response->needs_full_search =
+        query->stored_until > 0 &&
+        response->compacted_revision > query->stored_after;
     /* The store does not know the query's time, so it has also counted older revisions. */
     for (size_t kind = 0; kind < stored->n_coverage; kind++)
-        if (stored->coverage[kind]->omitted_revision > m.revision_before)
+        if (stored->coverage[kind]->omitted_revision >
+            response->revision_before)
             note_omitted(&m, kind, stored->coverage[kind]->omitted_revision);
     m.merged = arena_alloc(arena, most * sizeof(*m.merged));
     response->records = (void *)arena_alloc(arena, most * sizeof(void *));

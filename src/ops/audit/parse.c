@@ -88,6 +88,7 @@ static Chorad__AuditKey *read_line_key(struct line_reader *r,
     key->key = line_key(r, object, "key");
     key->range_end = line_key(r, object, "range_end");
     key->count = (uint64_t)line_number(r, object, "count");
+    key->version = line_number(r, object, "version");
     return key;
 }
 

@@ -115,6 +115,7 @@ static void add_stored_records(const struct store_search *s,
 
         chorad__audit_record__init(record);
         record->revision = s->rows[i].revision;
+        record->is_stored = true;
         audit_keys_finish(&s->rows[i].keys, record);
         /* A compaction may have removed the revision between the passes. */
         if (record->n_keys > 0)

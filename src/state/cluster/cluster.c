@@ -324,6 +324,11 @@ bool cluster_is_removed(const struct cluster *cluster, uint64_t id)
     return false;
 }
 
+size_t cluster_removed_count(const struct cluster *cluster)
+{
+    return cluster->removed_len;
+}
+
 const char *cluster_version(const struct cluster *cluster)
 {
     return cluster->version;

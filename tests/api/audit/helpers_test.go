@@ -43,10 +43,12 @@ func (r record) String() string {
 }
 
 type report struct {
-	Changes []record
-	Notes   []string
-	Undo    string
-	Next    int64 `json:"next_until_revision"`
+	Changes       []record
+	Notes         []string
+	Undo          string
+	UndoOverwrite string `json:"undo_overwrite"`
+	IsComplete    bool   `json:"is_complete"`
+	Next          int64  `json:"next_until_revision"`
 }
 
 func ctx(t *testing.T) context.Context {

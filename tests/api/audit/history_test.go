@@ -68,7 +68,7 @@ func TestPutsDoNotDisplaceADelete(t *testing.T) {
 	s.Etcdctl("del", "/a/gone").Expect(t, 0, "")
 	mustPutMany(t, client, "/a/", 8000)
 	awaitHistory(t, s, []string{"put:/a/gone", "DeleteRange ok delete:/a/gone"}, "/a/gone")
-	if size := len(logText(t, s, "puts")); size > 500_000 || size < 300_000 {
+	if size := len(logText(t, s, "puts")); size > 250_000 || size < 90_000 {
 		t.Errorf("the puts take %d bytes", size)
 	}
 
@@ -173,7 +173,8 @@ func TestMistakes(t *testing.T) {
 		"not both":             {"/a", "--prefix", "/b"},
 		"is empty":             {""},
 		"at most 1000":         {"/a", "--limit", "1001"},
-		"--since":              {"--since", "yesterday"},
+		"--since":              {"--since", "last christmas"},
+		"takes one key":        {"/a", "/b", "--since", "1h"},
 	} {
 		harness.Run(t, harness.Chorad(t), append([]string{"history"}, args...)...).Expect(t, 128, pattern)
 	}
@@ -216,13 +217,23 @@ func TestUndoAdviceIsHarmless(t *testing.T) {
 	do(clientv3.OpPut("/at/694d8a1b2c3d4e05", ""), clientv3.OpDelete("/at/", clientv3.WithPrefix()))
 	harness.RequireText(t, history(t, s, "--prefix", "/at/").Undo, "/at/694d8a1b2c3d4e05")
 
-	lease, err = client.Grant(ctx(t), 600)
-	harness.Must(t, err)
-	do(clientv3.OpPut("/b/1", ""), clientv3.OpPut("/b/2", ""), clientv3.OpDelete("/b/", clientv3.WithPrefix()),
-		clientv3.OpPut("/b/2", "new", clientv3.WithLease(lease.ID)))
-	_, err = client.Revoke(ctx(t), lease.ID)
-	harness.Must(t, err)
-	runHistory(t, s, "--prefix", "/b/").Expect(t, 0, `such as /b/2\. The command restores their older values too`)
+	// A search that merely ends with a delete offers no command.
+	do(clientv3.OpPut("/app/jobs/1", ""), clientv3.OpDelete("/app/jobs/1"))
+	for _, args := range [][]string{{"--since", "1m"}, {"--prefix", ""}, {"--prefix", "/"}, {"--prefix", "/app/"}} {
+		if out := runHistory(t, s, args...).Expect(t, 0, "To undo a delete"); strings.Contains(out, "chorad undo") {
+			t.Errorf("%q offers a command:\n%s", args, out)
+		}
+	}
+	harness.RequireText(t, history(t, s, "--prefix", "/app/jobs/").Undo, "--prefix /app/jobs/1 ")
+
+	// Reverting the put that has created a key would delete the key.
+	do(clientv3.OpPut("/app/jobs/1", "first"))
+	if r := history(t, s, "/app/jobs/1"); r.UndoOverwrite != "" {
+		t.Errorf("a creation is offered: %s", r.UndoOverwrite)
+	}
+	do(clientv3.OpPut("/app/jobs/1", "second"))
+	runUndo(t, history(t, s, "/app/jobs/1", "--limit", "1").UndoOverwrite)
+	s.Etcdctl("get", "/app/jobs/1", "--print-value-only").Expect(t, 0, "^first\n$")
 }
 
 func TestPagingPassesRequestsWithoutARevision(t *testing.T) {
@@ -232,7 +243,8 @@ func TestPagingPassesRequestsWithoutARevision(t *testing.T) {
 	for range 3 {
 		s.Etcdctl("del", "/none").Expect(t, 0, "")
 	}
-	r := awaitHistory(t, s, []string{"DeleteRange unchanged", "DeleteRange unchanged"}, "--since", "1h", "--limit", "2")
+	r := awaitHistory(t, s, []string{"Put ok put:/a", "DeleteRange unchanged", "DeleteRange unchanged"},
+		"--since", "1h", "--limit", "2")
 	awaitHistory(t, s, []string{"Put ok put:/a"}, "--since", "1h", "--limit", "2", "--until-revision", fmt.Sprint(r.Next))
 	awaitHistory(t, s, nil, "--user", "member:m1:1bdb")
 	runHistory(t, s, "/a", "--user", "root").Expect(t, 0, "No change by the user root was found")

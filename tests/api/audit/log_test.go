@@ -208,10 +208,10 @@ func TestUnwritableLogLeavesAGap(t *testing.T) {
 	harness.Must(t, os.Symlink("nowhere/puts.log", path+".link"))
 	harness.Must(t, os.Rename(path+".link", path))
 	mustPutMany(t, connect(t, s), "/a", 100)
-	awaitNote(t, s, "lost 100 records of puts", "/a")
+	awaitNote(t, s, "lost 100 records of puts", "--by", "app")
 	harness.Must(t, os.Remove(path))
 	s.Etcdctl("put", "/a000000", "").Expect(t, 0, "")
-	awaitHistory(t, s, []string{"put:/a000000", "Put ok put:/a000000"}, "/a000000")
+	awaitHistory(t, s, []string{"Put ok put:/a000000", "Put ok put:/a000000"}, "/a000000")
 	harness.RequireText(t, logText(t, s, "puts"), `"event":"gap"`, `"count":100`)
 	harness.RequireText(t, httpCall(t, s, "/metrics", ""), `chorad_audit_dropped_lines_total{kind="puts"} 100`)
 }
@@ -233,8 +233,21 @@ func TestOnlyAKillLeavesAGap(t *testing.T) {
 	harness.Must(t, file.Close())
 	harness.Must(t, s.Run())
 	s.Etcdctl("put", "/a", "").Expect(t, 0, "")
-	r := awaitHistory(t, s, []string{"Put ok put:/a", "Put ok put:/a"}, "/a")
-	harness.RequireText(t, fmt.Sprint(r.Notes), "did not stop cleanly", "1 damaged line")
+	// The store shows that the gap hides no change, until it is compacted.
+	if r := awaitHistory(t, s, []string{"Put ok put:/a", "Put ok put:/a"}, "/a"); len(r.Notes) > 0 || !r.IsComplete {
+		t.Errorf("notes on a gap that hides nothing: %q", r.Notes)
+	}
+	since := time.Now().UTC().Format(time.RFC3339Nano)
+	s.Etcdctl("put", "/c", "").Expect(t, 0, "")
+	compact(t, connect(t, s))
+	out := runHistory(t, s, "/b").Expect(t, 0, "^It is unknown whether there was a change for the key /b at any time")
+	harness.RequireText(t, out, "1 damaged line")
+	if n := strings.Count(out, "did not stop cleanly"); n != 1 {
+		t.Errorf("%d notes on one crash:\n%s", n, out)
+	}
+	if out := runHistory(t, s, "/b", "--since", since).Expect(t, 0, "^No change was found for the key /b since "); strings.Contains(out, "cleanly") {
+		t.Errorf("a crash before the period is named:\n%s", out)
+	}
 }
 
 func TestMissingPeriodsAreGaps(t *testing.T) {
@@ -252,7 +265,7 @@ func TestMissingPeriodsAreGaps(t *testing.T) {
 	s = start(t, 1).Members[0]
 	awaitHistory(t, s, nil, "/a")
 	harness.Must(t, os.Remove(filepath.Join(logDir(s), "deletes.log")))
-	awaitNote(t, s, "another program has moved", "/a")
+	awaitNote(t, s, "another program has moved", "--by", "app")
 }
 
 func TestPutsYieldOnAFullDisk(t *testing.T) {

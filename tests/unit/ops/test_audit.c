@@ -33,9 +33,9 @@ static int open_fixture(void **state)
     if (mkdtemp(f->dir) == NULL)
         return -1;
     log_set_level(LOG_ERROR);
-    return audit_open(
-        &(struct audit_config){f->dir, 8 << 20, 1, 1, 0, 1, f->dir, f->dir},
-        &f->audit, NULL);
+    return audit_open(&(struct audit_config){f->dir, 8 << 20, 1, 1, 0, 1,
+                                             f->dir, f->dir, false},
+                      &f->audit, NULL);
 }
 
 static int close_fixture(void **state)
@@ -194,7 +194,7 @@ static void test_puts_yield_disk_space_before_deletes(void **state)
         write_change(f, revision, AUDIT_OP_PUT, bytes_of(key, sizeof(key)));
     query.from_revision = 6000;
     (void)search_log(f, &query);
-    assert_int_equal(count_put_backups(f), AUDIT_BACKUPS);
+    assert_int_equal(count_put_backups(f), 1);
 
     audit_set_reserve(f->audit, UINT64_MAX / 2, 0);
     write_change(f, 6000, AUDIT_OP_PUT, bytes_of_string("a"));
@@ -298,7 +298,7 @@ static void test_directory_stands_in_for_the_timeline(void **state)
     struct audit_matcher matcher;
 
     (void)state;
-    audit_matcher_init(&matcher, &query, 7, 0xb);
+    audit_matcher_init(&matcher, &query, 7, 0xb, 1);
     for (size_t i = 0; i < 4; i++) {
         char *line = mem_printf("{\"time\":\"2027-01-01T00:00:00.000Z\",%s",
                                 newest_first[i]);

@@ -5,13 +5,16 @@
  * There is no read barrier, because the log is needed most when the cluster is in trouble. */
 #include "internal.h"
 
+#include "chorad/base/clock.h"
 #include "chorad/base/quote.h"
+#include "chorad/base/units.h"
 #include "chorad/codec.h"
 
 #define QUERY_BYTES_MAX ((size_t)64 << 10)
 
 struct audit_call {
     struct node_audit_search search;
+    Chorad__AuditQuery query; /* as the members get it */
     struct loop_job *job;
     struct access access;
     Chorad__AuditResponse out;
@@ -40,6 +43,25 @@ static void on_audit_searched(struct node_audit_search *search)
     loop_job_resume(container_of(search, struct audit_call, search)->job, 0);
 }
 
+static int64_t compacted_revision_of(const struct services *services)
+{
+    int64_t compacted = mvcc_compacted(services->mvcc);
+
+    return compacted > 0 ? compacted : 0;
+}
+
+/* The store knows the changes of keys, but neither their users nor other requests. */
+static void complete_audit_query(Chorad__AuditQuery *query,
+                                 const struct services *services,
+                                 int64_t revision)
+{
+    bool skips =
+        query->may_skip_routine && query->key.len > 0 && query->user.len == 0;
+
+    query->stored_after = skips ? compacted_revision_of(services) : 0;
+    query->stored_until = skips ? revision : 0;
+}
+
 /* The store is searched only up to the revision of this moment. Later revisions might lack
  * their records just because the members have already responded. */
 static void ask_audit_members(struct loop_job *job)
@@ -52,6 +74,7 @@ static void ask_audit_members(struct loop_job *job)
         cluster_members(node_cluster(services->node), &n);
 
     call->out.revision = mvcc_revision(services->mvcc);
+    complete_audit_query(&call->query, services, call->out.revision);
     call->out.members = (void *)arena_alloc(arena, (n + 1) * sizeof(void *));
     call->results = arena_zalloc(arena, (n + 1) * sizeof(*call->results));
     for (size_t i = 0; i < n; i++) {
@@ -93,7 +116,6 @@ static int merge_audit_results(struct loop_job *job)
     const Chorad__AuditMember *stored = &nothing;
     struct arena *arena = &job->call->arena;
     struct mvcc_reader *reader;
-    int64_t compacted;
     int err;
 
     /* The store does not know the users. */
@@ -104,8 +126,8 @@ static int merge_audit_results(struct loop_job *job)
         stored = audit_search_store(reader, query, call->out.revision, arena);
         mvcc_reader_close(reader);
     }
-    compacted = mvcc_compacted(services_of(job->call)->mvcc);
-    call->out.compacted_revision = compacted > 0 ? compacted : 0;
+    call->out.compacted_revision =
+        compacted_revision_of(services_of(job->call));
     unpack_audit_results(call, arena);
     audit_merge(query, stored, &call->out, arena);
     codec_pack(&job->body, &call->out.base);
@@ -150,12 +172,15 @@ static void open_audit_search(struct rpc_call *rpc)
         return;
     }
     call = arena_alloc(&rpc->arena, sizeof(*call));
-    *call = (struct audit_call){.search = {.query = query,
+    *call = (struct audit_call){.search = {.query = &call->query,
                                            .on_member = on_audit_member,
                                            .done = on_audit_searched},
+                                .query = *query,
                                 .job = loop_job_new(rpc),
                                 .access = access,
                                 .out = CHORAD__AUDIT_RESPONSE__INIT};
+    if (query->now == 0)
+        call->query.now = clock_wall_ns() / NS_PER_MS;
     call->job->state = call;
     call->job->begin = queue_audit_search;
     call->job->worker = merge_audit_results;

@@ -1,0 +1,87 @@
+package audit
+
+// Checks that "chorad history" claims no more than it has searched.
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"chorad.tests/api/harness"
+)
+
+// setClock restarts the member with a wall clock that is off by this much.
+func setClock(t *testing.T, s *harness.Server, offset time.Duration) {
+	dir := harness.TempDir(t)
+	library, file := filepath.Join(dir, "clock.so"), filepath.Join(dir, "offset")
+	harness.MustRun(t, "cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", library,
+		harness.Root()+"/tests/faults/faultclock.c", "-ldl")
+	harness.Must(t, os.WriteFile(file, binary.NativeEndian.AppendUint64(nil, uint64(offset)), 0o600))
+	s.Shutdown(t)
+	s.SetEnv("LD_PRELOAD="+library, "FAULTCLOCK_FILE="+file)
+	harness.Must(t, s.Run())
+}
+
+func deleteThrough(t *testing.T, s *harness.Server, key string) {
+	harness.Await(t, "the delete", func() bool { return s.Etcdctl("del", key).Code == 0 })
+}
+
+func awaitOutput(t *testing.T, s *harness.Server, pattern string, args ...string) (out string) {
+	t.Helper()
+	if !harness.Eventually(harness.Patience(), func() bool {
+		out = runHistory(t, s, args...).Expect(t, 0, "")
+		return regexp.MustCompile(pattern).MatchString(out)
+	}) {
+		t.Fatalf("history %q lacks %q:\n%s", args, pattern, out)
+	}
+	return out
+}
+
+func TestSlowClockHidesNoDelete(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3)
+	s, slow := c.Members[0], c.Members[2]
+	harness.PutOnce(t, s, "/a")
+	setClock(t, slow, -time.Hour)
+	deleteThrough(t, slow, "/a")
+	awaitOutput(t, s, `(?s) delete +/a\n.*The clock of member `+slow.Name+` is (59m\d+s|1h0m0s) behind`, "/a", "--since", "10m")
+
+	// Once the clock is right again, only the order of the lines shows when the delete was made.
+	setClock(t, slow, 0)
+	awaitOutput(t, s, ` delete +/a\n`, "/a", "--since", "10m")
+}
+
+func TestRemovedMemberIsAdmitted(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3)
+	s, removed := c.Members[0], c.Members[2]
+	harness.PutOnce(t, s, "/a")
+	deleteThrough(t, removed, "/a")
+	id := fmt.Sprintf("%x", harness.MemberID(t, removed))
+	harness.Await(t, "the removal", func() bool {
+		r := s.Etcdctl("member", "remove", id)
+		return r.Code == 0 || strings.Contains(r.Stderr, "not found")
+	})
+	awaitOutput(t, s, `(?s)\? +delete +/a\n.*A member was removed`, "/a")
+	awaitOutput(t, s, `^No change was found for the key /b at any time.\n$`, "/b")
+	harness.Await(t, "a leader", func() bool { return s.Etcdctl("put", "/other", "").Code == 0 })
+	compact(t, connect(t, s))
+	awaitOutput(t, s, `(?s)^It is unknown whether there was a change for the key /b .*A member was removed`, "/b")
+}
+
+// ssh removes the quotes around a time that has blanks.
+func TestUnquotedSince(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1).Members[0]
+	harness.PutOnce(t, s, "/a")
+	for _, line := range []string{"--since 2h ago", "/a --since 2 hours ago", "--since 1h 30m ago /a",
+		"--since 2020-01-31 12:00", "--since yesterday 12:00 UTC", "--since yesterday /a"} {
+		awaitOutput(t, s, ` put +/a\n`, strings.Fields(line)...)
+	}
+	awaitOutput(t, s, `^No change was found for the key 5m since 2020-01-31T00:00:00.000Z.\n$`, "5m", "--since", "2020-01-31 UTC")
+}
