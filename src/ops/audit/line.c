@@ -62,10 +62,27 @@ void audit_format_time(struct buf *out, uint64_t time_ms)
     out->len += AUDIT_TIME_LEN;
 }
 
+/* Copies the printable ASCII at the start of the text that needs no escape, and removes it from
+ * the text. That is nearly always all of it. */
+static inline char *put_plain_start(char *at, struct bytes *text)
+{
+    static const bool is_plain[256] = {
+        [' ' ... '!'] = true, ['#' ... '['] = true, [']' ... '~'] = true};
+    const uint8_t *data = text->data;
+    size_t len = 0;
+
+    while (len < text->len && is_plain[data[len]])
+        len++;
+    *text = bytes_of(data + len, text->len - len);
+    return mempcpy(at, data, len);
+}
+
 /* Writes the content of a JSON string. A key is escaped as quote_escape does. Other text is
  * escaped already, so it keeps its quotes and backslashes. */
 static inline char *put_line_string(char *at, struct bytes text, bool is_key)
 {
+    if (text.len > 0)
+        at = put_plain_start(at, &text);
     for (size_t i = 0; i < text.len;) {
         uint8_t byte = text.data[i];
         bool is_special = byte == '"' || byte == '\\';
