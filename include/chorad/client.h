@@ -79,6 +79,10 @@ int client_call(struct client *client, const struct client_call *call,
  * timeout applies only to authentication and to resolving the name. */
 int client_stream_open(struct client *client, const struct client_call *call,
                        struct client_stream **out, struct errmsg *msg);
+/* Queues another request, after the stream's first response has arrived. ERR_DEADLINE: the
+ * previous one could not be sent in time. client_stream_next reports a stream that has failed. */
+int client_stream_send(struct client_stream *stream,
+                       const struct client_call *call, struct errmsg *msg);
 /* Waits for the next response. ERR_AGAIN: none arrived in time, and the stream
  * remains open. Any other error ends the stream. */
 int client_stream_next(struct client_stream *stream,

@@ -98,6 +98,19 @@ void attempt_send(struct attempt *attempt, const ProtobufCMessage *request,
     core.grpc_slice_unref(metadata.value);
 }
 
+bool attempt_send_more(struct attempt *attempt, const ProtobufCMessage *request,
+                       uint64_t deadline_ns)
+{
+    grpc_op op = {.op = GRPC_OP_SEND_MESSAGE};
+
+    if (!await_step(attempt, ATTEMPT_SENT, deadline_ns))
+        return false;
+    op.data.send_message.send_message = packed(request);
+    begin_step(attempt, ATTEMPT_SENT, &op, 1);
+    core.grpc_byte_buffer_destroy(op.data.send_message.send_message);
+    return true;
+}
+
 void attempt_close(struct attempt *attempt)
 {
     (void)core.grpc_call_cancel(attempt->call, NULL);

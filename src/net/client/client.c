@@ -346,6 +346,15 @@ int client_stream_open(struct client *client, const struct client_call *call,
     return 0;
 }
 
+int client_stream_send(struct client_stream *stream,
+                       const struct client_call *call, struct errmsg *msg)
+{
+    if (attempt_send_more(&stream->attempt, call->request,
+                          clock_mono_ns() + (uint64_t)call->timeout_ns))
+        return 0;
+    return err_set(msg, ERR_DEADLINE, "%s", err_text(ERR_DEADLINE));
+}
+
 int client_stream_next(struct client_stream *stream,
                        const struct client_call *call,
                        ProtobufCMessage **response, struct errmsg *msg)

@@ -78,6 +78,9 @@ void attempt_open(struct attempt *attempt, grpc_channel *channel,
                   const char *method, uint64_t deadline_ns);
 void attempt_send(struct attempt *attempt, const ProtobufCMessage *request,
                   const char *token, bool last);
+/* Sends a further message. False: the previous one is still pending at the deadline. */
+bool attempt_send_more(struct attempt *attempt, const ProtobufCMessage *request,
+                       uint64_t deadline_ns);
 /* Cancels any pending operations and frees the call. */
 void attempt_close(struct attempt *attempt);
 
