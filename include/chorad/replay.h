@@ -65,6 +65,11 @@ int replay_open(const struct replay_config *config,
 int replay_run(struct replay *replay, struct backup_target target,
                struct errmsg *msg);
 
+/* Makes replay_run call `applied` after each entry, before a later one can compact its changes.
+ * An error ends the replay. */
+void replay_observe(struct replay *replay,
+                    int (*applied)(void *arg, struct errmsg *msg), void *arg);
+
 /* Replays up to a later base of the same range, and compares the result with that base's
  * manifest. It continues past the base if the manifest's HashKV requires that. */
 int replay_to_base(struct replay *replay, const struct backup_chain *next,

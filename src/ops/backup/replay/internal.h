@@ -22,6 +22,8 @@ struct expected_hash {
 
 struct replay {
     struct replay_config config;
+    int (*applied)(void *arg, struct errmsg *msg); /* see replay_observe */
+    void *applied_arg;
     const struct backup_chain *chain;
     struct domain domain;
     struct errmsg failure; /* set by the flush thread before a wait fails */

@@ -136,6 +136,8 @@ static int apply_marked_entry(struct log_reader *r,
     err = check_space_for_entry(replay, entry, msg);
     if (err == 0)
         err = machine_apply(replay, entry, msg);
+    if (err == 0 && replay->applied != NULL)
+        err = replay->applied(replay->applied_arg, msg);
     if (err < 0)
         return err;
     at->index = entry->index;

@@ -186,6 +186,13 @@ int replay_run(struct replay *replay, struct backup_target target,
     return machine_settle(replay, msg);
 }
 
+void replay_observe(struct replay *replay,
+                    int (*applied)(void *arg, struct errmsg *msg), void *arg)
+{
+    replay->applied = applied;
+    replay->applied_arg = arg;
+}
+
 int replay_to_base(struct replay *replay, const struct backup_chain *next,
                    struct errmsg *msg)
 {
