@@ -7,9 +7,11 @@
  *
  * A run merges the keys of these revisions in key order, one page at a time.
  * Without an until revision, it only restores deleted keys. With one, it
- * reverts every key that has not been written since. Each write is guarded by
- * the key's revision, so a concurrent write is never lost. A key that already
- * has its old value is left alone, so a run can be repeated. */
+ * reverts every key that has not changed since. A key that exists shows that by
+ * its revision; for a missing key, src/cmd/undo/later.h searches the history.
+ * Each write is guarded by the key's revision, so a concurrent write is never
+ * lost. A key that already has its old value is left alone, so a run can be
+ * repeated. */
 #ifndef CHORAD_UNDO_H
 #define CHORAD_UNDO_H
 
@@ -34,6 +36,7 @@ enum undo_action {
     UNDO_CREATED_SINCE,
     /* These leave the key different from the target revision. */
     UNDO_CHANGED_SINCE,
+    UNDO_UNCHECKED, /* it is missing, and its later changes cannot be read */
     UNDO_LEASE_GONE,
     UNDO_TOO_LARGE,
     UNDO_ACTION_COUNT,
@@ -46,8 +49,9 @@ struct undo_key {
     const struct undo_kv *current;
 };
 
-/* Chooses the action, on the assumption that the old lease still exists. An
- * `until_revision` of 0 means that there is none. */
+/* Chooses the action, on the assumption that the old lease still exists, and that
+ * a key which is missing at the until revision and now has no change in between.
+ * An `until_revision` of 0 means that there is none. */
 enum undo_action undo_plan(const struct undo_key *key, int64_t until_revision);
 
 /* Whether the key existed at the target revision, and was missing at the until revision. */
@@ -85,11 +89,14 @@ int undo_history_open(const struct undo_cluster *cluster, int64_t revision,
 
 /* ---- a run ---- */
 
+struct undo_later;
+
 struct undo_run {
     const struct undo_cluster *cluster;
     struct undo_source *target;
     struct undo_source *until; /* NULL: none, or the same as `current` */
     struct undo_source *current;
+    struct undo_later *later; /* NULL: any missing key may be restored */
     int64_t target_revision;
     int64_t until_revision;
     bool

@@ -4,11 +4,15 @@
  * The gRPC API reports neither the server's limits nor the key that made a
  * transaction fail. So a transaction that fails on a guard, a lease or a limit
  * is halved until it succeeds or holds a single key. */
-#include "internal.h"
+#include "later.h"
 
-/* The size limit of a batch, far below the default of --max-request-bytes. A
+/* The size limit of a transaction, far below the default of --max-request-bytes. A
  * larger change is sent alone. */
-#define BATCH_BYTES ((size_t)256 * 1024)
+#define TXN_BYTES ((size_t)256 * 1024)
+/* The server searches its history once for each batch, with one watcher for each range of
+ * missing keys (see later.h). A batch therefore holds many transactions. */
+#define BATCH_BYTES ((size_t)16 * 1024 * 1024)
+#define BATCH_RANGES 2048
 
 static void record_revision(struct undo_result *result, int64_t revision)
 {
@@ -101,28 +105,69 @@ static int apply_writes(struct undo_batch *batch,
     return 0;
 }
 
-int undo_batch_flush(struct undo_batch *batch, struct errmsg *msg)
+/* Applies and reports the changes from `first` up to, but excluding, `end`. */
+static int apply_changes(struct undo_batch *batch, struct undo_change *first,
+                         struct undo_change *end, struct errmsg *msg)
 {
     const struct undo_run *run = batch->run;
-    struct undo_change *writes[UNDO_BATCH_KEYS + 1];
+    struct undo_change *writes[UNDO_TXN_KEYS + 1];
     size_t count = 0;
     size_t done = 0;
     int err;
 
-    for (size_t i = 0; i < batch->count && run->apply; i++)
-        if (undo_writes(batch->changes[i].action))
-            writes[count++] = &batch->changes[i];
-    writes[count] = batch->changes + batch->count;
+    for (struct undo_change *change = first; change < end; change++)
+        if (run->apply && undo_writes(change->action))
+            writes[count++] = change;
+    writes[count] = end;
     err = apply_writes(batch, writes, count, &done, msg);
-    for (const struct undo_change *change = batch->changes;
-         change < writes[done]; change++) {
+    for (const struct undo_change *change = first; change < writes[done];
+         change++) {
         batch->result->counts[change->action]++;
         if (run->report != NULL)
             run->report(run->arg, change->action, change->kv.key,
                         change->kv.lease);
     }
-    batch->count = 0;
+    return err;
+}
+
+/* Returns how many of the changes fit into one transaction, which is at least 1. */
+static size_t count_for_txn(const struct undo_change *changes, size_t count)
+{
+    size_t bytes = 0;
+    size_t n = 0;
+
+    for (; n < count && n < UNDO_TXN_KEYS; n++) {
+        /* The key is in both the guard and the write. */
+        bytes += 2 * changes[n].kv.key.len + changes[n].kv.value.len;
+        if (n > 0 && bytes > TXN_BYTES)
+            break;
+    }
+    return n;
+}
+
+int undo_batch_flush(struct undo_batch *batch, struct errmsg *msg)
+{
+    struct undo_later *later = batch->run->later;
+    struct undo_watch watch = {
+        .cluster = batch->run->cluster,
+        .changes = (struct undo_change *)(void *)batch->changes.data,
+        .count = batch->changes.len / sizeof(struct undo_change)};
+    int err = 0;
+
+    while (err == 0 && watch.count > 0) {
+        size_t n = count_for_txn(watch.changes, watch.count);
+
+        if (later != NULL)
+            err = undo_later_check(later, &watch, n, msg);
+        if (err == 0)
+            err = apply_changes(batch, watch.changes, watch.changes + n, msg);
+        watch.changes += n;
+        watch.count -= n;
+    }
+    undo_watch_close(&watch);
+    batch->changes.len = 0;
     batch->bytes = 0;
+    batch->ranges = 0;
     arena_reset(&batch->arena);
     return err;
 }
@@ -135,20 +180,20 @@ static struct bytes copy_to_batch(struct undo_batch *batch, struct bytes bytes)
 int undo_batch_add(struct undo_batch *batch, const struct undo_change *change,
                    struct errmsg *msg)
 {
-    /* The key is in both the guard and the write. */
-    size_t bytes = 2 * change->kv.key.len + change->kv.value.len;
-    struct undo_change *copy;
+    struct undo_change copy = *change;
 
-    if (batch->count == UNDO_BATCH_KEYS || batch->bytes + bytes > BATCH_BYTES) {
-        int err = undo_batch_flush(batch, msg);
+    copy.kv.key = copy_to_batch(batch, change->kv.key);
+    copy.kv.value = copy_to_batch(batch, change->kv.value);
+    buf_append(&batch->changes, &copy, sizeof(copy));
+    batch->bytes += sizeof(copy) + copy.kv.key.len + copy.kv.value.len;
+    batch->ranges += copy.follows_live_key;
+    return batch->bytes >= BATCH_BYTES || batch->ranges == BATCH_RANGES
+               ? undo_batch_flush(batch, msg)
+               : 0;
+}
 
-        if (err < 0)
-            return err;
-    }
-    copy = &batch->changes[batch->count++];
-    *copy = *change;
-    copy->kv.key = copy_to_batch(batch, change->kv.key);
-    copy->kv.value = copy_to_batch(batch, change->kv.value);
-    batch->bytes += bytes;
-    return 0;
+void undo_batch_close(struct undo_batch *batch)
+{
+    buf_close(&batch->changes);
+    arena_close(&batch->arena);
 }

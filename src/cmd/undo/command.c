@@ -4,6 +4,7 @@
 
 #include "choose.h"
 #include "cmd/connection.h"
+#include "later.h"
 #include "print.h"
 
 #include <inttypes.h>
@@ -12,6 +13,7 @@
 struct undo_command {
     struct undo_cluster cluster;
     struct undo_choice choice;
+    struct undo_later later;
     struct undo_run run;
     struct undo_printer printer;
 };
@@ -167,11 +169,10 @@ static int execute_and_print(struct undo_command *command)
                           undo_retry_advice(err));
         return EXIT_FAILED;
     }
-    return result.counts[UNDO_CHANGED_SINCE] + result.counts[UNDO_LEASE_GONE] +
-                       result.counts[UNDO_TOO_LARGE] >
-                   0
-               ? EXIT_DAMAGED
-               : EXIT_OK;
+    for (int i = UNDO_CHANGED_SINCE; i < UNDO_ACTION_COUNT; i++)
+        if (result.counts[i] > 0)
+            return EXIT_DAMAGED;
+    return EXIT_OK;
 }
 
 static int undo_connected(const struct undo_options *options,
@@ -180,7 +181,9 @@ static int undo_connected(const struct undo_options *options,
     struct undo_command command = {
         .cluster = cluster,
         .choice = {.options = options, .cluster = &command.cluster},
+        .later = {.choice = &command.choice},
         .run = {.cluster = &command.cluster,
+                .later = options->until_revision != 0 ? &command.later : NULL,
                 .only_deletes = options->only_deletes,
                 .apply = options->yes,
                 .report = undo_print_key,
@@ -197,6 +200,7 @@ static int undo_connected(const struct undo_options *options,
     close_source(command.run.target);
     close_source(command.run.until);
     close_source(command.run.current);
+    close_source(command.later.backup_deletes);
     location_close(&command.choice.location);
     return code;
 }
@@ -236,7 +240,8 @@ static const struct flag undo_flags[] = {
     TARGET_FLAGS(undo_options, target),
     {"until-revision", FLAG_IN(undo_options, until_revision), "N", NULL,
      "The last revision of the mistake. Reverts all puts and deletes up to\n"
-     "this revision, and keeps the keys that were written later."},
+     "this revision, and skips every key that has changed after it, even if\n"
+     "the key is missing again."},
     {"only-deletes", FLAG_IN(undo_options, only_deletes), NULL, NULL,
      "With --until-revision: restore the keys that the mistake deleted, and\n"
      "keep its puts."},
@@ -258,6 +263,8 @@ static const char undo_help[] =
     "By default, it restores deleted keys and changes no existing key. To\n"
     "revert puts as well, add --until-revision or --overwrite. Without --yes,\n"
     "it only lists the changes. If it is interrupted, run it again.\n"
+    "With --until-revision, it writes no key that has changed after that\n"
+    "revision, and no missing key for which it cannot check this.\n"
     "A compacted revision and --to-time need a continuous backup: the\n"
     "member's, or --backup-url. \"chorad history\" finds the revision.\n"
     "Exit status: 0 success, 1 failure, 3 some keys were skipped.";

@@ -14,6 +14,7 @@ struct merge {
     struct undo_source *sources[SOURCE_COUNT];
     const struct undo_kv *heads[SOURCE_COUNT];
     struct undo_batch batch;
+    bool passed_live_key; /* since the last UNDO_RESTORE */
     struct known_lease {
         int64_t id;
         bool exists;
@@ -57,6 +58,7 @@ static int handle_key(struct merge *merge, struct bytes name,
                        "the keys at revision %" PRId64
                        " do not belong to this cluster's history",
                        run->target_revision);
+    merge->passed_live_key |= key->current != NULL || key->until != NULL;
     if (run->only_deletes && !undo_was_deleted(key, run->until_revision))
         return 0;
     if (change.action == UNDO_UNCHANGED) {
@@ -68,6 +70,10 @@ static int handle_key(struct merge *merge, struct bytes name,
         change.kv = *key->target;
     if (change.kv.lease != 0)
         err = check_lease(merge, &change, msg);
+    if (change.action == UNDO_RESTORE) {
+        change.follows_live_key = merge->passed_live_key;
+        merge->passed_live_key = false;
+    }
     return err < 0 ? err : undo_batch_add(&merge->batch, &change, msg);
 }
 
@@ -123,7 +129,7 @@ int undo_execute(const struct undo_run *run, struct undo_result *result,
     merge->sources[CURRENT] = run->current;
     merge->batch.run = run;
     merge->batch.result = result;
-    merge->batch.max_ops = UNDO_BATCH_KEYS;
+    merge->batch.max_ops = UNDO_TXN_KEYS;
     for (int i = 0; i < SOURCE_COUNT && err == 0; i++)
         err = advance_source(merge, i, msg);
     while (err == 0) {
@@ -135,7 +141,7 @@ int undo_execute(const struct undo_run *run, struct undo_result *result,
     }
     if (err == 0)
         err = undo_batch_flush(&merge->batch, msg);
-    arena_close(&merge->batch.arena);
+    undo_batch_close(&merge->batch);
     free(merge);
     return err;
 }

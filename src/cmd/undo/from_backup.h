@@ -29,7 +29,15 @@ int undo_backup_open(struct backup_location *location, struct bytes prefix,
                      int64_t revision, struct undo_source **out,
                      struct errmsg *msg);
 
-/* Returns a source from undo_backup_open to its first key. */
+/* The same for the keys under the prefix that were deleted after *revision, in the order of
+ * their deletion. Advances *revision to the backup's end, or to its next gap. Fails without a
+ * replay if that is before `needed_revision`. */
+int undo_backup_open_deletes(struct backup_location *location,
+                             struct bytes prefix, int64_t *revision,
+                             int64_t needed_revision, struct undo_source **out,
+                             struct errmsg *msg);
+
+/* Returns a source from these functions to its first key. */
 void undo_backup_rewind(struct undo_source *source);
 
 #endif

@@ -7,29 +7,32 @@
 #include "rpc_kv.pb-c.h"
 
 /* The default of --max-txn-ops. */
-#define UNDO_BATCH_KEYS 128
+#define UNDO_TXN_KEYS 128
 
 struct undo_change {
     enum undo_action action;
     struct undo_kv kv;      /* to write; only the key if nothing is put */
     int64_t guard_revision; /* the key's current revision; 0: it is absent */
+    /* For UNDO_RESTORE: an existing key lies between the previous such change and this one. */
+    bool follows_live_key;
 };
 
-/* Collects changes, applies them, and reports them in order. */
+/* Collects changes in key order, applies them, and reports them. */
 struct undo_batch {
     const struct undo_run *run;
     struct undo_result *result;
-    struct undo_change changes[UNDO_BATCH_KEYS];
-    size_t count;
+    struct buf changes; /* of struct undo_change */
     size_t bytes;
+    size_t ranges;  /* the changes with `follows_live_key` */
     size_t max_ops; /* lowered when the server refuses a transaction */
     struct arena arena;
 };
 
-/* Copies the change, after flushing the batch if it is full. */
+/* Copies the change, and flushes the batch if it is then full. */
 int undo_batch_add(struct undo_batch *batch, const struct undo_change *change,
                    struct errmsg *msg);
 int undo_batch_flush(struct undo_batch *batch, struct errmsg *msg);
+void undo_batch_close(struct undo_batch *batch);
 
 /* The responses are allocated in `arena`. */
 int undo_send_range(const struct undo_cluster *cluster,

@@ -3,6 +3,7 @@
 
 #include "chorad/base/json_writer.h"
 #include "chorad/base/quote.h"
+#include "later.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,6 +22,8 @@ static const struct {
                             "created since", "created since"},
     [UNDO_CHANGED_SINCE] = {"changed_since", "skip (changed since)",
                             "changed since", "changed since"},
+    [UNDO_UNCHECKED] = {"not_checked", "skip (not checked)", "not checked",
+                        "not checked"},
     [UNDO_LEASE_GONE] = {"lease_gone", "skip (lease gone)",
                          "without their lease", "without their lease"},
     [UNDO_TOO_LARGE] = {"too_large", "skip (too large)", "too large",
@@ -95,7 +98,8 @@ void undo_print_key(void *arg, enum undo_action action, struct bytes key,
     write_and_close(&out);
 }
 
-static void append_json_end(struct buf *out, const struct undo_result *result,
+static void append_json_end(struct buf *out, const struct undo_run *run,
+                            const struct undo_result *result,
                             const struct errmsg *failure)
 {
     struct json_writer w = {.out = out};
@@ -111,6 +115,8 @@ static void append_json_end(struct buf *out, const struct undo_result *result,
         json_write_i64(&w, "until_revision", result->last_revision);
         json_end_object(&w);
     }
+    if (result->counts[UNDO_UNCHECKED] > 0)
+        json_write_string(&w, "not_checked_reason", run->later->failure.text);
     if (failure != NULL)
         json_write_string(&w, "error", failure->text);
     json_end_object(&w);
@@ -140,6 +146,25 @@ static void append_flags(struct buf *out, struct bytes prefix,
         buf_printf(out, " --until-revision %" PRId64, until_revision);
 }
 
+static void append_later_advice(struct buf *out, const struct undo_run *run,
+                                const uint64_t *counts)
+{
+    if (counts[UNDO_UNCHECKED] > 0)
+        buf_printf(out,
+                   "Some missing keys could not be checked for changes after "
+                   "revision %" PRId64 ": %s.\n",
+                   run->until_revision, run->later->failure.text);
+    if (counts[UNDO_CHANGED_SINCE] + counts[UNDO_UNCHECKED] == 0)
+        return;
+    buf_printf(out,
+               "The old value of a key that has changed after revision %" PRId64
+               " may be outdated.\nTo restore all missing keys anyway, omit "
+               "--until-revision%s. To discard all later\nwrites too, pass "
+               "--overwrite instead. Preview either without --yes.\n",
+               run->until_revision,
+               run->only_deletes ? " and --only-deletes" : "");
+}
+
 static void append_advice(struct buf *out, const struct undo_printer *printer,
                           const struct undo_result *result)
 {
@@ -152,6 +177,8 @@ static void append_advice(struct buf *out, const struct undo_printer *printer,
                         "--until-revision with the last\nrevision of the "
                         "mistake, or --overwrite to discard all later "
                         "writes.\n");
+    if (run->later != NULL)
+        append_later_advice(out, run, counts);
     if (counts[UNDO_TOO_LARGE] > 0)
         buf_printf(out, "To restore the large keys, raise the members' "
                         "--max-request-bytes.\n");
@@ -177,7 +204,7 @@ void undo_print_end(const struct undo_printer *printer,
     struct buf out = {0};
 
     if (printer->json) {
-        append_json_end(&out, result, failure);
+        append_json_end(&out, printer->run, result, failure);
         write_and_close(&out);
         return;
     }

@@ -111,8 +111,8 @@ int undo_send_txn(const struct undo_cluster *cluster,
                   int64_t *revision, struct errmsg *msg)
 {
     Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
-    Etcdserverpb__Compare *guards[UNDO_BATCH_KEYS];
-    Etcdserverpb__RequestOp *writes[UNDO_BATCH_KEYS];
+    Etcdserverpb__Compare *guards[UNDO_TXN_KEYS];
+    Etcdserverpb__RequestOp *writes[UNDO_TXN_KEYS];
     struct arena arena = {0};
     const struct client_call call = {
         .method = "/etcdserverpb.KV/Txn",
