@@ -164,6 +164,8 @@ bool auth_password_matches(struct bytes hash, struct bytes password);
  * read. ERR_AUTH_NOT_ENABLED, ERR_AUTH_FAILED, ERR_NO_PASSWORD_USER. */
 int auth_password_of(struct auth *auth, struct bytes name, struct buf *hash,
                      uint64_t *rev);
+/* Returns whether the user exists, also while authentication is disabled. Any thread. */
+bool auth_user_exists(struct auth *auth, struct bytes name);
 
 /* ---- tokens: see chorad/token_rules.h ---- */
 

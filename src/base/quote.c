@@ -133,6 +133,22 @@ char *quote_escape_text(struct arena *arena, struct bytes bytes)
     return text;
 }
 
+struct quoted_login quote_login(struct arena *arena, struct bytes name,
+                                bool is_user)
+{
+    const uint8_t *colon =
+        is_user || name.len == 0 ? NULL : memchr(name.data, ':', name.len);
+    char *user;
+
+    if (colon != NULL)
+        name.len = (size_t)(colon - name.data);
+    user = quote_escape_text(arena, name);
+    return (struct quoted_login){
+        user, colon != NULL
+                  ? arena_take_string(arena, mem_printf("%s:...", user))
+                  : user};
+}
+
 static bool is_plain_word(struct bytes bytes)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyz0123456789"

@@ -27,6 +27,16 @@ void quote_escape(struct buf *out, struct bytes bytes);
 /* Returns that text in the arena. */
 char *quote_escape_text(struct arena *arena, struct bytes bytes);
 
+/* A name that was given for a login, in the forms that may be logged or printed. */
+struct quoted_login {
+    char *user;   /* as by quote_escape_text, but only up to the cut */
+    char *marked; /* the same, followed by ":..." if it was cut */
+};
+/* Cuts the name at its first colon unless it is known to be a user's, because clients send
+ * "user:password" as the name by mistake. The texts are in the arena. */
+struct quoted_login quote_login(struct arena *arena, struct bytes name,
+                                bool is_user);
+
 /* Appends the bytes as one shell word, quoted only if necessary. Unprintable
  * bytes use the $'\xNN' form of bash. */
 void quote_shell_word(struct buf *out, struct bytes bytes);

@@ -120,16 +120,12 @@ static struct bytes write_request(struct arena *arena, struct bytes name,
     return bytes_of(out, size);
 }
 
-/* Returns the name under which attempts.c records the login. With auth enabled,
- * all unknown users share the name "", so that a client cannot make up enough
- * names to evict the failures of real users from the table. */
+/* Returns the name under which attempts.c and the audit log record the login. All unknown users
+ * share the name "", so that a client cannot make up enough names to evict the failures of real
+ * users from the table, and because such a name may contain a password. */
 static struct bytes known_name(const struct job *job, struct bytes name)
 {
-    struct auth *auth = job->console->auth;
-    struct auth_who who = auth_who_named(auth, name);
-    int err = auth_may_manage(auth, &who);
-
-    return err == 0 || err == ERR_PERMISSION_DENIED ? name : bytes_of("", 0);
+    return auth_user_exists(job->console->auth, name) ? name : bytes_of("", 0);
 }
 
 static int login_run(struct job *job)

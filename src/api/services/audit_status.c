@@ -108,10 +108,8 @@ static void record_call_status(struct rpc_call *call, Chorad__AuditKind kind,
     const ProtobufCMessageDescriptor *type = call_request_type(call);
     Chorad__AuditRecord record = call_audit_record(call);
     struct audit_keys keys = {.arena = &call->arena};
-    struct request_auth login;
 
-    if (type != NULL)
-        record.request = codec_describe(type, call->request, &call->arena);
+    record.request = call_describe_request(call, &call->arena);
     /* The key of a permission is neither read nor written. */
     if (type != NULL && call->service != &service_auth)
         audit_keys_add_request(&keys, type, call->request);
@@ -120,10 +118,9 @@ static void record_call_status(struct rpc_call *call, Chorad__AuditKind kind,
         record.kind = kind;
     else if (type == &etcdserverpb__lease_revoke_request__descriptor)
         record.kind = AUDIT_DELETES;
-    if (type == &etcdserverpb__authenticate_request__descriptor &&
-        request_read_auth(REQUEST_ASKED_TO_AUTHENTICATE, call->request,
-                          &login) == 0)
-        record.user = audited_text(call, login.name);
+    /* The request shows the mark of a cut, so that a search for the user finds the record. */
+    if (type == &etcdserverpb__authenticate_request__descriptor)
+        record.user = call_login_name(call, &call->arena).user;
     record.result = audit_text(result);
     record.error = audited_text(call, bytes_of_string(error));
     node_audit_record(services_of(call)->node, &record);

@@ -14,6 +14,7 @@
 #include "chorad/base/err.h"
 #include "chorad/base/fair_queue.h"
 #include "chorad/base/metrics.h"
+#include "chorad/base/quote.h"
 #include "chorad/grpc.h"
 #include "chorad/grpc_load.h"
 
@@ -349,6 +350,11 @@ void call_keep_user(struct rpc_call *call, const struct auth_who *who);
 /* Returns the type of the call's request, or NULL if it has none worth describing. */
 const ProtobufCMessageDescriptor *call_request_type(
     const struct rpc_call *call);
+
+/* Returns the request as text for a log, without any secret, or "". */
+char *call_describe_request(struct rpc_call *call, struct arena *arena);
+/* Returns the name that an Authenticate call has tried. No log may take it from elsewhere. */
+struct quoted_login call_login_name(struct rpc_call *call, struct arena *arena);
 
 /* Returns a record with the caller and the method. It borrows from the call. */
 Chorad__AuditRecord call_audit_record(struct rpc_call *call);

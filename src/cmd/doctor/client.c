@@ -41,7 +41,10 @@ static const char *etcdctl_variables(struct tool_connection *connection,
         add_etcdctl_variable(&out, "ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "true");
     if (config->user != NULL &&
         (user == NULL || strcmp(user, options->user.text) != 0))
-        add_etcdctl_variable(&out, "ETCDCTL_USER", config->user);
+        add_etcdctl_variable(&out, "ETCDCTL_USER",
+                             quote_login(&connection->arena,
+                                         bytes_of_string(config->user), false)
+                                 .marked);
     buf_append(&out, "", 1);
     text = arena_strdup(&connection->arena, (char *)out.data);
     buf_close(&out);

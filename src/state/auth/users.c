@@ -141,6 +141,16 @@ int auth_password_of(struct auth *auth, struct bytes name, struct buf *hash,
     return err;
 }
 
+bool auth_user_exists(struct auth *auth, struct bytes name)
+{
+    bool exists;
+
+    auth_lock_read(auth);
+    exists = find_user(auth, name) != NULL;
+    auth_unlock(auth);
+    return exists;
+}
+
 /* ---- changes ---- */
 
 int auth_user_add(struct auth *auth, struct bytes name, bool no_password,

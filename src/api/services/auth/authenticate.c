@@ -34,7 +34,8 @@ static void refuse_authentication(const struct authentication *a, int err)
 {
     if (err != ERR_AUTH_NOT_ENABLED)
         log_warn("invalid authentication was requested",
-                 LOG_BYTES("user-name", a->name.data, a->name.len),
+                 LOG_STR("user-name",
+                         call_login_name(a->call, &a->call->arena).marked),
                  LOG_STR("error", err_text(err)));
     rpc_fail(a->call, err);
 }

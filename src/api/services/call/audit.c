@@ -2,8 +2,11 @@
 #include "services/call.h"
 
 #include "chorad/base/quote.h"
+#include "chorad/codec.h"
 #include "election.pb-c.h"
 #include "lock.pb-c.h"
+
+#define LOGIN_NAME_BYTES_MAX 512
 
 void call_keep_user(struct rpc_call *call, const struct auth_who *who)
 {
@@ -43,6 +46,32 @@ const ProtobufCMessageDescriptor *call_request_type(const struct rpc_call *call)
             method = protobuf_c_service_descriptor_get_method_by_name(
                 described[i], call->method->name);
     return method != NULL ? method->input : NULL;
+}
+
+struct quoted_login call_login_name(struct rpc_call *call, struct arena *arena)
+{
+    struct request_auth login;
+    bool is_user;
+
+    if (request_read_auth(REQUEST_ASKED_TO_AUTHENTICATE, call->request,
+                          &login) < 0)
+        login.name = bytes_of("", 0);
+    is_user = auth_user_exists(services_of(call)->auth, login.name);
+    if (login.name.len > LOGIN_NAME_BYTES_MAX)
+        login.name.len = LOGIN_NAME_BYTES_MAX;
+    return quote_login(arena, login.name, is_user);
+}
+
+char *call_describe_request(struct rpc_call *call, struct arena *arena)
+{
+    const ProtobufCMessageDescriptor *type = call_request_type(call);
+
+    if (type == &etcdserverpb__authenticate_request__descriptor)
+        return arena_take_string(
+            arena,
+            mem_printf("name:\"%s\"", call_login_name(call, arena).marked));
+    return type != NULL ? codec_describe(type, call->request, arena)
+                        : arena_strdup(arena, "");
 }
 
 Chorad__AuditRecord call_audit_record(struct rpc_call *call)

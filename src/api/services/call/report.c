@@ -9,7 +9,6 @@
 #include "chorad/base/log_rate.h"
 #include "chorad/base/pb.h"
 #include "chorad/base/units.h"
-#include "chorad/codec.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -91,15 +90,13 @@ static void count_for_report(struct call_report *r, const struct rpc_call *call,
 static struct call_report *new_call_report(struct rpc_call *call,
                                            struct bytes head, struct bytes tail)
 {
-    const ProtobufCMessageDescriptor *type = call_request_type(call);
     struct call_report *r = mem_zalloc(sizeof(*r));
     uint64_t now_ns = clock_mono_ns();
 
     r->services = services_of(call);
     r->remote = arena_strdup(&r->arena, rpc_peer(call));
     r->user = arena_strdup(&r->arena, call_user(call));
-    r->request =
-        type != NULL ? codec_describe(type, call->request, &r->arena) : "";
+    r->request = call_describe_request(call, &r->arena);
     (void)snprintf(r->path, sizeof(r->path), "/%s/%s", call->service->name,
                    call->method->name);
     r->may_wait = call->method->on_cancel != NULL;
