@@ -135,6 +135,8 @@ static void put_connection_flags(struct buf *out,
                                  const struct connection_options *options,
                                  const struct tool_connection *connection)
 {
+    const char *user = connection->config.user;
+
     if (options->dir != NULL) {
         buf_printf(out, " --dir ");
         quote_shell_word(out, bytes_of_string(options->dir));
@@ -145,9 +147,9 @@ static void put_connection_flags(struct buf *out,
     put_connection_flag(out, "key", options->key);
     if (options->insecure_skip_tls_verify)
         buf_printf(out, " --insecure-skip-tls-verify");
-    put_connection_flag(
-        out, "user",
-        (struct flag_text){connection->config.user, options->user.origin});
+    if (user != NULL && (strchr(user, ':') == NULL || is_host_identity(user)))
+        put_connection_flag(out, "user",
+                            (struct flag_text){user, options->user.origin});
 }
 
 static int call_audit_search(struct admin *admin, Chorad__AuditQuery *query,
@@ -195,6 +197,8 @@ static int print_history(struct history_search *c,
 {
     struct admin *admin = tool_connection_admin(connection);
     struct history_report report = {.query = &c->query, .prefix = c->prefix};
+    const char *by = c->options->by;
+    struct arena arena = {0};
     struct buf flags = {0};
     struct buf out = {0};
     int err = ask_history(admin, &c->query, &report.found, msg);
@@ -202,6 +206,10 @@ static int print_history(struct history_search *c,
     if (err == 0) {
         report.received_ms = clock_wall_ns() / NS_PER_MS;
         put_connection_flags(&flags, &c->options->connection, connection);
+        if (by != NULL)
+            report.user =
+                quote_login(&arena, bytes_of_string(by), is_host_identity(by))
+                    .marked;
         report.needs_password = flag_is_given(c->options->connection.user);
         report.connection_flags = bytes_of(flags.data, flags.len);
         if (strcmp(c->options->write_out, "json") == 0)
@@ -212,6 +220,7 @@ static int print_history(struct history_search *c,
             fflush(stdout) != 0)
             err = err_set(msg, ERR_IO, "cannot write to standard output");
     }
+    arena_close(&arena);
     buf_close(&flags);
     buf_close(&out);
     admin_close(admin);

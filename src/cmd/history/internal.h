@@ -9,6 +9,7 @@ struct history_report {
     const Chorad__AuditQuery *query;
     const Chorad__AuditResponse *found;
     struct bytes prefix; /* with which every key of the query begins */
+    const char *user;    /* of the query, without a password that it may have */
     /* The flags with which `chorad undo` reaches the same cluster, each after a blank. */
     struct bytes connection_flags;
     bool needs_password;

@@ -190,7 +190,7 @@ static void put_no_change(struct buf *out, const struct history_report *report)
                                 : "It is unknown whether there was a change");
     if (query->user.len > 0) {
         buf_printf(out, " by the user ");
-        quote_shell_word(out, bytes_of(query->user.data, query->user.len));
+        history_put_text(out, report->user);
     }
     if (is_complete)
         buf_printf(out, " was found");

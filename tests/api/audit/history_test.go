@@ -248,4 +248,5 @@ func TestPagingPassesRequestsWithoutARevision(t *testing.T) {
 	awaitHistory(t, s, []string{"Put ok put:/a"}, "--since", "1h", "--limit", "2", "--until-revision", fmt.Sprint(r.Next))
 	awaitHistory(t, s, nil, "--user", "member:m1:1bdb")
 	runHistory(t, s, "/a", "--user", "root").Expect(t, 0, "No change by the user root was found")
+	runHistory(t, s, "/a", "--by", "root:planted-secret").Expect(t, 0, `No change by the user root:\.\.\. was found`)
 }
