@@ -13,7 +13,8 @@ enum pb_wire { PB_VARINT = 0, PB_FIXED64 = 1, PB_LEN = 2, PB_FIXED32 = 5 };
 /* Returns the encoded size of a varint: 1 to 10 bytes. */
 static inline size_t pb_varint_size(uint64_t v)
 {
-    return 1 + (size_t)(63 - __builtin_clzll(v | 1)) / 7;
+    /* For the bits 0 to 63, this equals 1 + bit / 7 without the division. */
+    return ((size_t)(63 ^ __builtin_clzll(v | 1)) * 9 + 73) / 64;
 }
 
 /* Writes at `p` and returns the end. */
