@@ -10,10 +10,11 @@ import { icon } from "../parts/icon.js";
 import { askFor } from "../parts/form.js";
 import { complain, tell } from "../parts/notice.js";
 import { texts } from "../texts.js";
+import { leaseTexts } from "../texts_leases.js";
 
 /** @typedef {{id: string, left: number, granted: number, keys: string[], at: number}} Lease */
 
-const t = texts.leases;
+const t = leaseTexts;
 const MOST = 200; // leases whose time is asked for
 const EVERY = 5000;
 
