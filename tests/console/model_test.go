@@ -47,4 +47,6 @@ func TestChartSmoothing(t *testing.T) { runModel(t, "model_charts.js") }
 
 func TestTableColumns(t *testing.T) { runModel(t, "model_table.js") }
 
+func TestLiveResumes(t *testing.T) { runModel(t, "model_live.js") }
+
 func TestCertificateRecords(t *testing.T) { runModel(t, "model_applications.js") }

@@ -60,6 +60,8 @@ static void write_change(struct live_stream *stream, size_t watch,
 
     json_out_int(line, "watch", (int64_t)watch);
     json_out_bytes(line, "k", "k64", change->key);
+    if (change->rev.sub > 0)
+        json_out_int(line, "sub", change->rev.sub);
     if (change->tombstone || mvcc_decode(change->record, &fields) < 0) {
         json_out_int(line, "mod", change->rev.main);
     } else {
@@ -110,6 +112,8 @@ void live_stream_end(struct live_stream *stream, int err)
 static bool is_watched(const struct live_watch *watch,
                        const struct mvcc_change *change)
 {
+    if (change->rev.main == watch->from && change->rev.sub < watch->from_sub)
+        return false;
     return change->rev.main >= watch->from &&
            span_has(watch->span, change->key);
 }
@@ -202,6 +206,15 @@ static int identify_caller(struct live_stream *stream, uint64_t now_ns)
     return caller_identify(&stream->caller);
 }
 
+/* An "alive" line must not overtake a summary, because the client resumes after its revision. */
+static bool has_unsent_sum(const struct live_stream *stream)
+{
+    for (size_t i = 0; i < stream->n; i++)
+        if (stream->watches[i].sum != NULL && stream->watches[i].sum->from != 0)
+            return true;
+    return false;
+}
+
 void live_stream_write(struct live_stream *stream, struct mvcc_reader *reader)
 {
     uint64_t now_ns = clock_mono_ns();
@@ -229,7 +242,7 @@ void live_stream_write(struct live_stream *stream, struct mvcc_reader *reader)
             now_ns - stream->watches[i].logged_at_ns >= SUM_NS)
             write_sum(stream, i, now_ns);
     if (!stream->over && now_ns - stream->written_ns >= ALIVE_NS &&
-        now_ns > stream->written_ns)
+        now_ns > stream->written_ns && !has_unsent_sum(stream))
         write_rev(stream, "alive", stream->next - 1);
 }
 
@@ -258,6 +271,8 @@ static void ask_watch(struct job *job, struct live_stream *stream)
     watch->from = ask_number(job, "from", from);
     if (watch->from == 0)
         watch->from = mvcc_revision(stream->mvcc) + 1;
+    else
+        watch->from_sub = ask_number(job, "from_sub", from);
     if (stream->n == 1 || watch->from < stream->next)
         stream->next = watch->from;
 }

@@ -12,6 +12,7 @@
 struct live_watch {
     struct span span;
     int64_t from;          /* the first revision that is wanted */
+    int64_t from_sub;      /* the first change of it that is wanted */
     unsigned credit;       /* changes that may still be sent singly */
     uint64_t logged_at_ns; /* time of the last summary */
     struct sum *sum;       /* NULL: changes are sent singly */

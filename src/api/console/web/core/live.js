@@ -31,55 +31,103 @@ export async function eachLine(answer, online) {
   if (rest.trim()) online(JSON.parse(rest));
 }
 
+/** Where one watch resumes. The watches of a stream advance separately. */
+class Position {
+  /** The first change of `rev` that is still wanted. */
+  sub = 0;
+  #delivered = 0; // changes of `rev`
+  #repeats = 0; // how many of them a stream without `sub`, such as etcd's watch, has yet to repeat
+
+  /** @param {Watched} watched @param {number} rev the first one that may be incomplete; 0: not known yet */
+  constructor(watched, rev) {
+    this.watched = watched;
+    this.rev = rev;
+  }
+
+  /** Records that no revision before `rev` is still wanted. @param {number} rev */
+  advance(rev) {
+    if (rev <= this.rev) return;
+    [this.rev, this.sub, this.#delivered, this.#repeats] = [rev, 0, 0, 0];
+  }
+
+  beginStream() { this.#repeats = this.#delivered; }
+
+  /**
+   * Records one change, which more of its revision may follow. Returns false if it was delivered before.
+   * @param {number} rev @param {number} [sub]
+   */
+  pass(rev, sub = 0) {
+    this.advance(rev);
+    if (rev < this.rev || (sub === 0 && this.#repeats-- > 0)) return false;
+    this.#delivered++;
+    this.sub = sub + 1;
+    return true;
+  }
+}
+
 /**
- * The console's own stream.
- * @param {Watched[]} watched
- * @param {number} from
+ * Follows the console's own stream. A summary always ends with a whole revision.
+ * @param {Position[]} positions
  * @param {AbortSignal} signal
  * @param {(event: Event) => void} onevent
  */
-async function follow(watched, from, signal, onevent) {
-  const watches = watched.map((one) => ({
-    ...(one.key === undefined ? named("prefix", one.prefix ?? "") : named("key", one.key)),
-    from: from || undefined,
+async function follow(positions, signal, onevent) {
+  const watches = positions.map(({ watched: { key, prefix = "" }, rev, sub }) => ({
+    ...(key === undefined ? named("prefix", prefix) : named("key", key)),
+    from: rev || undefined, from_sub: sub || undefined,
   }));
   const answer = await open("/console/v1/live", { watches, values: PREVIEW_MAX }, signal);
   await eachLine(answer, (line) => {
     if (line.type === "end") throw new Failure(line.code, line.message, 200);
-    onevent({
+    const event = {
       ...line, key: unnamed(line, "k") ?? "", watch: line.watch ?? 0, preview: unnamed(line, "v"),
       mod: line.mod ?? line.to ?? line.rev ?? 0,
       keys: line.keys?.map(
         (/** @type {any} */ key) => ({ key: unnamed(key, "k"), mod: key.mod, deleted: key.deleted ?? false }),
       ),
-    });
+    };
+    const { type, mod } = event;
+    const position = positions[event.watch];
+    if (type === "open" || type === "alive") positions.forEach((one) => one.advance(mod + 1));
+    else if (type === "sum" || type === "compacted") position.advance(mod + 1);
+    else if ((type === "put" || type === "delete") && !position.pass(mod, line.sub)) return;
+    onevent(event);
   });
 }
 
 /**
- * The same by etcd's watch.
+ * The same by etcd's watch, in which a response has only whole revisions. The revision in its header
+ * can be ahead of the watch, except in a progress notification.
  * @type {typeof follow}
  */
-async function followPlainly(watched, from, signal, onevent) {
-  const requests = watched.map(({ key, prefix = "" }, i) => ({
+async function followPlainly(positions, signal, onevent) {
+  const requests = positions.map(({ watched: { key, prefix = "" }, rev }, i) => ({
     create_request: {
       key: toBase64(key ?? (prefix || "\0")),
       range_end: key === undefined ? toBase64(prefix ? prefixEnd(prefix) : "\0") : undefined,
-      start_revision: from || undefined, watch_id: String(i + 1), progress_notify: true,
+      start_revision: rev || undefined, watch_id: String(i + 1), progress_notify: true,
     },
   }));
   const answer = await open("/v3/watch", requests.map((one) => JSON.stringify(one)).join("\n"), signal);
   await eachLine(answer, ({ result, error }) => {
     if (error) throw new Failure(error.code, error.message, 200);
+    const { events = [], created, canceled } = result;
     const watch = Number(result.watch_id ?? 1) - 1;
-    const rev = Number(result.header?.revision ?? 0);
-    if (result.compact_revision) onevent(
-      { type: "compacted", watch, key: "", mod: Number(result.compact_revision) },
-    );
-    for (const event of result.events ?? []) {
+    const position = positions[watch];
+    const [rev, compacted] = [Number(result.header?.revision ?? 0), Number(result.compact_revision ?? 0)];
+    if (!position) return;
+    if (compacted) {
+      position.advance(compacted);
+      onevent({ type: "compacted", watch, key: "", mod: compacted });
+      throw new Failure(11, "the watch was canceled by a compaction", 200);
+    }
+    for (const event of events) {
       const { value, ...kv } = keyValue(event.kv);
+      if (!position.pass(kv.mod)) continue;
       onevent({ type: event.type === "DELETE" ? "delete" : "put", watch, ...kv, size: value.length, preview: value.slice(0, PREVIEW_MAX) });
     }
+    if (events.length) position.advance(Number(events.at(-1).kv.mod_revision) + 1);
+    else if (!canceled && !(created && position.rev)) position.advance(rev + 1);
     onevent({ type: "alive", watch, key: "", mod: rev });
   });
 }
@@ -96,22 +144,24 @@ const SILENT = 12000;
 export function watch(watched, from, onevent) {
   let control = new AbortController();
   let [ended, running, silence] = [false, false, 0];
-  let [wait, next] = [1000, from];
+  let wait = 1000;
+  const positions = watched.map((one) => new Position(one, from));
   const renew = () => control.abort();
   const take = (/** @type {Event} */ event) => {
     wait = 1000;
     clearTimeout(silence);
     if (has("live")) silence = setTimeout(renew, SILENT);
     if (event.type === "rights") return void refresh().catch(() => {});
-    if (event.mod) next = Math.max(next, event.mod + 1);
     onevent(event);
   };
   /** False: not to be tried again. */
   const once = async () => {
     control = new AbortController();
+    for (const position of positions) position.beginStream();
     try {
-      await (has("live") ? follow : followPlainly)(watched, next, control.signal, take);
+      await (has("live") ? follow : followPlainly)(positions, control.signal, take);
     } catch (error) {
+      control.abort(); // the stream may still be open
       if (error instanceof Failure && error.missing && has("live")) lacks("live");
       else if (error instanceof Failure && [7, 16].includes(error.code)) return false;
     }
