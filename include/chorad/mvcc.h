@@ -99,6 +99,9 @@ void mvcc_close(struct mvcc *mvcc);
  * the old index; a worker must close it before its store. Loop thread only. */
 void mvcc_swap(struct mvcc *mvcc, struct mvcc *with, struct store *with_store);
 
+/* Returns how often mvcc_swap has been called. Any thread. */
+uint64_t mvcc_swaps(const struct mvcc *mvcc);
+
 /* Queues an empty record at `rev`, which is above the store's revision, and a compaction
  * up to it. The caller marks the store. Both take effect at the next mvcc_open; an mvcc
  * that is open on the store must not be written to again. */

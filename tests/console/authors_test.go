@@ -95,7 +95,7 @@ func TestAuthors(t *testing.T) {
 	m.change("deleterange", "/who/<i>a</i>")
 	author := timeCell + name + addressCell
 
-	u := visit(t, m, "#/changes")
+	u := visit(t, m, "#/changes?heartbeats=1")
 	u.expected = []string{"401 (Unauthorized)", "400 (Bad Request)"}
 	login(u, "root", "root")
 	deletes := []string{"8" + author + " deleted /who/<i>a</i>", "7" + author + " lease revoked /who/revoked",
@@ -108,7 +108,7 @@ func TestAuthors(t *testing.T) {
 	u.click("css:a.recent")
 	u.seeRows(".version", "8"+timeCell+"deleted "+name+addressCell, "3"+timeCell+"0 B "+name+addressCell, "2 .*")
 	shoot(u, "-history")
-	u.to("#/changes?from=4")
+	u.to("#/changes?from=4&heartbeats=1")
 	u.seeRows(".changed", "- /who/<i>a</i> deleted 8"+author, "- /who/expires lease expired 5"+strings.TrimSuffix(timeCell, " "))
 	shoot(u, "-comparison")
 
@@ -192,7 +192,7 @@ func TestAuthorsBehindHeartbeats(t *testing.T) {
 	}
 	u := visit(t, m, "#/leases")
 	u.holdSearches()
-	u.to("#/changes")
+	u.to("#/changes?heartbeats=1")
 	u.seeRows("a.recent", append([]string{"1031" + timeCell + "… put /who/health"},
 		slices.Repeat([]string{`\d+` + timeCell + `… put /who/old\d+`}, 20)...)...)
 	u.write("css:input[name=from]", "12")

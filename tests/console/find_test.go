@@ -56,7 +56,7 @@ func TestLive(t *testing.T) {
 	m.fill("/live/many", 400)
 	u.until(`document.querySelector(".value .text").textContent === "in the crowd"`)
 	u.press(kb.Escape)
-	u.to("#/changes?live=1&in=/live/")
+	u.to("#/changes?live=1&heartbeats=1&in=/live/")
 	u.see("Waiting for changes")
 	// The page does not show when its stream is open.
 	await(t, "/live/c among the changes", func() (seen bool) {
@@ -261,7 +261,7 @@ func TestLiveValues(t *testing.T) {
 	u.see("first")
 	m.put("/livevalue/a", "<b>größer</b>")
 	u.see("<b>größer</b>")
-	u.to("#/changes?live=1&in=/livevalue/")
+	u.to("#/changes?live=1&heartbeats=1&in=/livevalue/")
 	u.see("Waiting for changes")
 	// The page does not show when its stream is open.
 	u.until(`(fetch("/v3/kv/put", {method: "POST", headers: {"Content-Type": "application/json"},

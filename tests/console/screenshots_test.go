@@ -92,7 +92,7 @@ func TestScreenshots(t *testing.T) {
 		{"table", "#/table?in=/chora/capabilities/", "64 rows"},
 		{"history", "#/history?key=" + capability + "metadata", "CSV"},
 		{"search", "#/search?any=invoice", "found"},
-		{"changes", "#/changes?in=/chora/", "lease expired"},
+		{"changes", "#/changes?in=/chora/", "deleted"},
 		{"comparison", "#/changes?in=/chora/&from=" + before + "&key=" + capability + "metadata", "CSV"},
 		{"search-values", "#/search?v=within", "found"},
 		{"leases", "#/leases", "Renew"},
@@ -101,7 +101,7 @@ func TestScreenshots(t *testing.T) {
 		u.open(page.place)
 		save(page.name, page.text)
 	}
-	u.to("#/changes?live=1")
+	u.to("#/changes?live=1&heartbeats=1")
 	u.see("Waiting")
 	time.Sleep(time.Second)
 	m.call("/v3/kv/put", object{"key": encode(capability + "health"), "value": encode(time.Now().UTC().Format(`"2006-01-02T15:04:05Z"`)), "ignore_lease": true})

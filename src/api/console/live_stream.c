@@ -4,6 +4,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
+#include "heartbeat.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +26,9 @@
 #define LINES_MAX ((size_t)64 * 1024)
 #define WRITE_NS (5 * NS_PER_MS)
 #define REVS_AT_ONCE 64
+/* Later deletes of a revision are not checked for a lease, because a stream cannot yield within
+ * a revision. They are reported. */
+#define CHECKED_DELETES_MAX 1024
 
 /* ---- lines --------------------------------------------------------------- */
 
@@ -128,12 +132,9 @@ static bool is_sent_singly(const struct live_stream *stream,
            stream->lines.len < LINES_MAX;
 }
 
-static int inspect_change(void *arg, const struct mvcc_change *change)
+static void report_change(struct live_stream *stream,
+                          const struct mvcc_change *change)
 {
-    struct live_stream *stream = arg;
-
-    if (!spans_have(&stream->caller.readable, change->key))
-        return 0;
     for (size_t i = 0; i < stream->n; i++) {
         struct live_watch *watch = &stream->watches[i];
 
@@ -148,7 +149,89 @@ static int inspect_change(void *arg, const struct mvcc_change *change)
             watch->sum = mem_zalloc(sizeof(*watch->sum));
         sum_add(watch->sum, change->key, change->rev.main, change->tombstone);
     }
+}
+
+struct live_scan {
+    struct live_stream *stream;
+    struct mvcc_reader *reader;
+    /* The delete at which the scan has stopped, so that the reader can look up its lease. */
+    struct mvcc_rev rev;
+    struct buf key;
+};
+
+static bool is_wanted_change(const struct live_stream *stream,
+                             const struct mvcc_change *change)
+{
+    for (size_t i = 0; i < stream->n; i++)
+        if (is_watched(&stream->watches[i], change))
+            return spans_have(&stream->caller.readable, change->key);
+    return false;
+}
+
+static bool is_heartbeat_put(const struct live_scan *scan,
+                             const struct mvcc_change *change)
+{
+    struct mvcc_fields fields;
+
+    if (change->tombstone || mvcc_decode(change->record, &fields) < 0)
+        return false;
+    return fields.lease != 0 ||
+           heartbeat_put_repeats(
+               scan->reader, scan->stream->times,
+               &(struct mvcc_kv){.key = change->key,
+                                 .create_rev = fields.create_rev,
+                                 .mod_rev = fields.mod_rev,
+                                 .version = fields.version});
+}
+
+static int inspect_change(void *arg, const struct mvcc_change *change)
+{
+    struct live_scan *scan = arg;
+    bool hides = scan->stream->times != NULL;
+
+    if (!is_wanted_change(scan->stream, change) ||
+        (hides && is_heartbeat_put(scan, change)))
+        return 0;
+    if (hides && change->tombstone && change->rev.sub < CHECKED_DELETES_MAX) {
+        scan->rev = change->rev;
+        scan->key.len = 0;
+        buf_append(&scan->key, change->key.data, change->key.len);
+        return MVCC_ENOUGH;
+    }
+    report_change(scan->stream, change);
     return 0;
+}
+
+static void inspect_delete(const struct live_scan *scan)
+{
+    struct mvcc_change change = {.rev = scan->rev,
+                                 .tombstone = true,
+                                 .key =
+                                     bytes_of(scan->key.data, scan->key.len)};
+
+    if (!heartbeat_had_lease(scan->reader, change.key, change.rev.main - 1) &&
+        !heartbeat_delete_repeats(scan->reader, scan->stream->times, change.key,
+                                  change.rev.main))
+        report_change(scan->stream, &change);
+}
+
+/* Scans a few whole revisions, and advances stream->next. */
+static int scan_revisions(struct live_stream *stream,
+                          struct mvcc_reader *reader, int64_t last_rev)
+{
+    struct live_scan scan = {.stream = stream, .reader = reader};
+    struct mvcc_past past = {
+        .from = stream->next, .to = last_rev, .max_revs = REVS_AT_ONCE};
+    int err;
+
+    while ((err = mvcc_changes(reader, &past, inspect_change, &scan,
+                               &stream->next)) == MVCC_ENOUGH) {
+        inspect_delete(&scan);
+        past.from = past.to = scan.rev.main;
+        past.from_sub = scan.rev.sub + 1;
+    }
+    buf_close(&scan.key);
+    return err;
 }
 
 /* Compacted changes cannot be reported. A "compacted" line makes the page
@@ -177,14 +260,8 @@ static void write_changes(struct live_stream *stream,
     int err = 0;
 
     while (err == 0 && stream->next <= last_rev &&
-           stream->lines.len < LINES_MAX &&
-           clock_mono_ns() - now_ns < WRITE_NS) {
-        struct mvcc_past past = {
-            .from = stream->next, .to = last_rev, .max_revs = REVS_AT_ONCE};
-
-        err =
-            mvcc_changes(reader, &past, inspect_change, stream, &stream->next);
-    }
+           stream->lines.len < LINES_MAX && clock_mono_ns() - now_ns < WRITE_NS)
+        err = scan_revisions(stream, reader, last_rev);
     if (err == ERR_COMPACTED)
         skip_compacted(stream);
     else if (err < 0)
@@ -314,6 +391,8 @@ int live_run(struct job *job)
         bytes_of(arena_dup(&stream->arena, job->owner.data, job->owner.len),
                  job->owner.len);
     stream->values = (size_t)ask_number(job, "values", values);
+    if (ask_bool(job, "hide_heartbeats"))
+        stream->times = job->console->times;
     ask_watches(job, stream);
     return job->err;
 }

@@ -38,6 +38,7 @@ struct live_stream {
     uint64_t written_ns;
     int64_t next; /* the next revision to scan */
     size_t values;
+    struct times *times; /* NULL: heartbeats are reported too */
     size_t n;
     struct live_watch watches[WATCHES_MAX];
 

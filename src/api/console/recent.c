@@ -1,6 +1,8 @@
 /* Implements the `recent` endpoint: lists the newest changes below a prefix from the store's
- * index. Only a key's latest put is listed, so that heartbeats do not displace other changes. */
+ * index. Only a key's latest put is listed, and heartbeats can be left out altogether. */
 #include "internal.h"
+
+#include "heartbeat.h"
 
 #include <stdlib.h>
 
@@ -21,6 +23,7 @@ struct recent {
     struct buf step_end;
     size_t step_keys;
     bool wants_puts;
+    bool hides_heartbeats;
     struct buf last_put; /* the key of the put that was taken last */
 
     struct recent_change *changes; /* has space for twice the limit */
@@ -128,6 +131,80 @@ static int search_recent_step(struct job *job, struct recent *recent)
     return 0;
 }
 
+/* ---- the search without heartbeats ---- */
+
+/* Takes the deletes from the one at `rev` back. A lock can have millions, so a series, or a run
+ * of deletes with a lease, hides the older ones too. */
+static void take_rare_deletes(struct job *job, struct bytes key, int64_t rev)
+{
+    struct recent *recent = job->state;
+    int leased = 0;
+
+    for (; rev > recent->omitted && leased <= HEARTBEAT_CHANGES;
+         rev = heartbeat_previous_delete(job->reader, key, rev)) {
+        if (heartbeat_had_lease(job->reader, key, rev - 1)) {
+            leased++;
+            continue;
+        }
+        if (heartbeat_delete_repeats(job->reader, job->console->times, key,
+                                     rev))
+            return;
+        leased = 0;
+        take_recent_change(recent, key, rev, true);
+    }
+}
+
+static void take_rare_changes(struct job *job, struct bytes key)
+{
+    struct recent *recent = job->state;
+    struct mvcc_kv kv;
+
+    if (mvcc_last_change(job->reader, key, job->rev, &kv) < 0 ||
+        kv.mod_rev <= recent->omitted)
+        return;
+    take_rare_deletes(
+        job, key, heartbeat_previous_delete(job->reader, key, kv.mod_rev + 1));
+    if (kv.version == 0 &&
+        (kv.mod_rev <= view_compacted(job) ||
+         mvcc_last_change(job->reader, key, kv.mod_rev - 1, &kv) < 0))
+        return;
+    if (recent->wants_puts && kv.version > 0 && kv.mod_rev > recent->omitted &&
+        !heartbeat_had_lease(job->reader, key, kv.mod_rev) &&
+        !heartbeat_put_repeats(job->reader, job->console->times, &kv))
+        take_recent_change(recent, key, kv.mod_rev, false);
+}
+
+static int visit_recent_key(void *arg, struct bytes key,
+                            struct mvcc_usage usage)
+{
+    struct job *job = arg;
+    struct recent *recent = job->state;
+
+    (void)usage;
+    if (recent->step_keys++ > 0 && job_is_due(job)) {
+        buf_append(&recent->step_end, key.data, key.len);
+        return MVCC_ENOUGH;
+    }
+    take_rare_changes(job, key);
+    return 0;
+}
+
+/* As search_recent_step, but key by key, because the rule cannot run under the index lock. */
+static int search_rare_step(struct job *job, struct recent *recent)
+{
+    int err;
+
+    recent->step_keys = recent->step_end.len = 0;
+    err = view_usage(job, recent->span, job->rev, visit_recent_key, job);
+    if (err < 0)
+        return err;
+    job->goes_on = recent->step_end.len > 0;
+    recent->begin.len = 0;
+    buf_append(&recent->begin, recent->step_end.data, recent->step_end.len);
+    recent->span.begin = bytes_in_buf(&recent->begin);
+    return 0;
+}
+
 /* ---- the request ---- */
 
 static int begin_recent(struct job *job)
@@ -138,6 +215,7 @@ static int begin_recent(struct job *job)
 
     recent->span = span_of_prefix(&job->arena, ask_bytes(job, "prefix"));
     recent->wants_puts = !ask_bool(job, "deletes_only");
+    recent->hides_heartbeats = ask_bool(job, "hide_heartbeats");
     recent->limit = (size_t)ask_number(job, "limit", limits);
     if (job->err < 0)
         return job->err;
@@ -176,16 +254,18 @@ static void json_out_recent(struct job *job, const struct recent *recent)
 int recent_run(struct job *job)
 {
     int err = job->state == NULL ? begin_recent(job) : 0;
+    struct recent *recent = job->state;
 
     if (err < 0)
         return err;
     do
-        err = search_recent_step(job, job->state);
+        err = recent->hides_heartbeats ? search_rare_step(job, recent)
+                                       : search_recent_step(job, recent);
     while (err == 0 && job->goes_on && !job_is_due(job));
     if (err < 0 || job->goes_on)
         return err;
-    trim_recent(job->state);
-    json_out_recent(job, job->state);
+    trim_recent(recent);
+    json_out_recent(job, recent);
     return 0;
 }
 

@@ -35,11 +35,22 @@ static void note_second(struct console *console, uint64_t elapsed_ms)
     samples_add(console->samples, elapsed_ms, totals);
 }
 
+static void note_snapshot(struct console *console, uint64_t *swaps)
+{
+    uint64_t now = mvcc_swaps(console->mvcc);
+
+    if (now != *swaps)
+        atomic_store(&console->times->installed_rev,
+                     mvcc_revision(console->mvcc));
+    *swaps = now;
+}
+
 static void *run_ticker(void *arg)
 {
     struct console *console = arg;
     uint64_t start_ns = clock_boot_ns();
     uint64_t seconds = 0;
+    uint64_t swaps = 0;
 
     (void)pthread_setname_np(pthread_self(), "console-ticker");
     pthread_mutex_lock(&console->lock);
@@ -47,6 +58,7 @@ static void *run_ticker(void *arg)
         uint64_t elapsed_ms = (clock_boot_ns() - start_ns) / NS_PER_MS;
 
         pthread_mutex_unlock(&console->lock);
+        note_snapshot(console, &swaps);
         if (elapsed_ms / 1000 > seconds)
             note_second(console, elapsed_ms);
         seconds = elapsed_ms / 1000;

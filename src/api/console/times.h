@@ -4,13 +4,17 @@
 #define CHORAD_CONSOLE_TIMES_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #define TIMES_SECONDS 86400
 
 struct times {
-    pthread_mutex_t lock;
+    /* The revisions up to this one may have come in a snapshot, and then have only its time. */
+    _Atomic int64_t installed_rev;
+
+    pthread_mutex_t lock;        /* guards the fields below */
     int64_t start_ms;            /* of second 0; since 1970 */
     uint64_t n;                  /* seconds so far */
     int64_t revs[TIMES_SECONDS]; /* at the end of second i, at i % SECONDS */
@@ -25,7 +29,8 @@ void times_free(struct times *times);
 void times_add(struct times *times, uint64_t elapsed_s, int64_t rev);
 
 /* times_of_rev finds the end of the second in which `rev` was created. times_rev_at
- * finds the revision that was current at `ms`. Both return false if it is unknown. */
+ * finds the revision that was current at `ms`. Both return false if it is unknown.
+ * For a revision after the last recorded one, times_of_rev still sets the next second. */
 bool times_of_rev(struct times *times, int64_t rev, int64_t *ms);
 bool times_rev_at(struct times *times, int64_t ms, int64_t *rev);
 /* Returns the oldest recorded time and its revision. */

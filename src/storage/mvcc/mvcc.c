@@ -213,6 +213,11 @@ int64_t mvcc_compacted(const struct mvcc *mvcc)
     return atomic_load(&mvcc->compacted);
 }
 
+uint64_t mvcc_swaps(const struct mvcc *mvcc)
+{
+    return atomic_load(&mvcc->swaps);
+}
+
 int64_t mvcc_pruned(const struct mvcc *mvcc)
 {
     return atomic_load(&mvcc->pruned);

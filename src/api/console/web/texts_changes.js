@@ -21,6 +21,10 @@ export const changeTexts = {
     (more ? "The newest " : "") + (deletesOnly ? `${count(n, "delete")}.` : `${count(n, "change")}: deletes, and the latest put of each key.`) +
     (more ? " Enter a prefix to see older ones." : ""),
   refresh: "Refresh",
+  showHeartbeats: "Show heartbeats",
+  heartbeatsHidden: "Heartbeats and locks are hidden.",
+  heartbeatsAbout: "Heartbeats are the changes of keys that have a lease, or that are written more than 5 times in an hour.",
+  noneButHeartbeats: "No changes, apart from any heartbeats.",
   kinds: { "+": "new", "-": "deleted", "~": "changed" },
   absent: "not created yet",
   same: "same value",

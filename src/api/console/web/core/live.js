@@ -6,7 +6,7 @@ import { refresh } from "./session.js";
 
 /** @typedef {import("./bytes.js").Bytes} Bytes */
 /**
- * @typedef {{prefix?: Bytes, key?: Bytes}} Watched
+ * @typedef {{prefix?: Bytes, key?: Bytes, hidesHeartbeats?: boolean}} Watched heartbeats are hidden if all watches ask for it
  * @typedef {{type: "put" | "delete" | "sum" | "compacted" | "alive" | "rights", watch: number, key: Bytes, mod: number, created?: number,
  *   version?: number, size?: number, lease?: string, preview?: Bytes, puts?: number, deletes?: number, keys?: {key: Bytes, mod: number, deleted: boolean}[]}} Event
  */
@@ -76,7 +76,8 @@ async function follow(positions, signal, onevent) {
     ...(key === undefined ? named("prefix", prefix) : named("key", key)),
     from: rev || undefined, from_sub: sub || undefined,
   }));
-  const answer = await open("/console/v1/live", { watches, values: PREVIEW_MAX }, signal);
+  const hides = positions.every(({ watched }) => watched.hidesHeartbeats);
+  const answer = await open("/console/v1/live", { watches, values: PREVIEW_MAX, hide_heartbeats: hides }, signal);
   await eachLine(answer, (line) => {
     if (line.type === "end") throw new Failure(line.code, line.message, 200);
     const event = {

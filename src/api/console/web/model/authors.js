@@ -2,6 +2,7 @@
 //
 // A search covers the newest 1,000 puts and deletes up to a revision, and the member runs one
 // search at a time. So a page lists its changes first, and then asks for all of them together.
+// A response may also have records at or below its `next`, but proves no absence there.
 import { own } from "../core/api.js";
 import { named, unnamed } from "../core/bytes.js";
 import { session } from "../core/session.js";
@@ -15,7 +16,6 @@ import { session } from "../core/session.js";
  */
 
 const LIMIT = 1000;
-const SEARCHES = 3; // for one call of `find`
 
 export class Authors {
   /** @type {Map<number, AuditRecord | null>} null: the search has found no record */ records = new Map();
@@ -26,8 +26,12 @@ export class Authors {
   #control = new AbortController();
   isSearching = false;
 
-  /** @param {{key?: Bytes, prefix?: Bytes}} scope @param {() => void} onchange */
-  constructor({ key, prefix = "" }, onchange) {
+  /**
+   * @param {{key?: Bytes, prefix?: Bytes}} scope @param {() => void} onchange
+   * @param {number} [searches] the most for one call of `find`. Each covers at least one wanted revision.
+   */
+  constructor({ key, prefix = "" }, onchange, searches = 3) {
+    this.searches = searches;
     this.scope = key ? named("key", key) : named("prefix", prefix);
     this.onchange = onchange;
   }
@@ -57,7 +61,7 @@ export class Authors {
     if (this.isSearching || !session.root) return;
     [this.isSearching, this.failure] = [true, undefined];
     try {
-      for (let i = 0; i < SEARCHES && !this.isOff && this.pending.length; i++) await this.#search();
+      for (let i = 0; i < this.searches && !this.isOff && this.pending.length; i++) await this.#search();
     } catch (error) {
       this.failure = error;
     }

@@ -188,11 +188,13 @@ export default function Changes() {
   };
   return {
     view: () => {
-      const { live, in: prefix = "", from = "", to = "", key, deletes } = place.params;
+      const { live, in: prefix = "", from = "", to = "", key, deletes, heartbeats } = place.params;
+      const hasChoice = live ? !key : !Number(from);
+      const hidesHeartbeats = hasChoice && !heartbeats;
       const shown = live ? t.live : Number(from) ? t.between : deletes ? t.deletes : t.recent;
       const tab = (/** @type {string} */ text, /** @type {import("../core/router.js").Params} */ params) => m(
         "a.button.plain[role=tab]",
-        { href: href("changes", { in: prefix, ...params }), "aria-selected": String(text === shown) }, text,
+        { href: href("changes", { in: prefix, ...params, heartbeats }), "aria-selected": String(text === shown) }, text,
       );
       return m(".column", [
         m("form.bar", { onsubmit: submit }, [
@@ -205,6 +207,12 @@ export default function Changes() {
             ...showing(show(live && key ? key : prefix)),
             onchange: (/** @type {any} */ event) => shown !== t.between && amend({ in: read(event.target.value), key: "" }),
           }),
+          hasChoice && m("label.row.heartbeats", { title: t.heartbeatsAbout }, [
+            m("input[type=checkbox]", {
+              checked: !hidesHeartbeats, onchange: () => amend({ heartbeats: hidesHeartbeats ? 1 : "" }),
+            }),
+            t.showHeartbeats,
+          ]),
           !live && [
             m(
               "label.row",
@@ -227,9 +235,9 @@ export default function Changes() {
           ],
         ]),
         [live ? m(
-          Live, { key: `live ${prefix} ${key ?? ""}`, prefix, only: key },
+          Live, { key: `live ${hidesHeartbeats} ${prefix} ${key ?? ""}`, prefix, only: key, hidesHeartbeats },
         ) : shown === t.between ? m(Between, { key: "between" })
-          : m(Recent, { key: `${shown} ${prefix}`, prefix, deletesOnly: !!deletes })],
+          : m(Recent, { key: `${shown} ${hidesHeartbeats} ${prefix}`, prefix, deletesOnly: !!deletes, hidesHeartbeats })],
       ]);
     },
   };

@@ -1,5 +1,6 @@
 // Changes as they come, newest first.
 import m from "mithril";
+import { has } from "../core/api.js";
 import { show } from "../core/bytes.js";
 import { watch } from "../core/live.js";
 import { href } from "../core/router.js";
@@ -19,8 +20,8 @@ const MOST = 1000;
 const LOOKUP_MS = 5000; // between searches of the audit logs
 const t = changeTexts;
 
-/** attrs: prefix, only (one key alone) */
-export function Live({ attrs: { prefix, only } }) {
+/** attrs: prefix, only (one key alone), hidesHeartbeats */
+export function Live({ attrs: { prefix, only, hidesHeartbeats } }) {
   /** @type {Line[]} */
   let lines = [];
   /** @type {Line[]} what came while paused */
@@ -43,7 +44,7 @@ export function Live({ attrs: { prefix, only } }) {
       m.redraw();
     }, 250);
   };
-  const end = watch([only ? { key: only } : { prefix }], 0, take);
+  const end = watch([only ? { key: only } : { prefix, hidesHeartbeats }], 0, take);
   const authors = new Authors({ key: only, prefix }, m.redraw);
   const isChange = (/** @type {Line} */ line) => line.kind === "put" || line.kind === "delete";
   // Another member may not have recorded a change of the last second yet.
@@ -75,6 +76,7 @@ export function Live({ attrs: { prefix, only } }) {
             { type: "search", placeholder: t.filter, "aria-label": t.filter, value: filter, oninput: (/** @type {any} */ event) => { filter = event.target.value; } },
           ),
           m("button.plain", { onclick: () => { lines = []; } }, t.clear), m(".gap"),
+          hidesHeartbeats && has("live") && m("span.dim.cut", { title: t.heartbeatsAbout }, t.heartbeatsHidden),
           m("span.dim.whole[role=status]", t.seen(count)),
         ]),
         m(".gap.scroll.lines[tabindex=0][role=group]", {

@@ -1,10 +1,12 @@
 // Lists the newest changes below a prefix: every delete, and the latest put of each key.
+// It can hide heartbeats.
 import m from "mithril";
 import { own } from "../core/api.js";
 import { named, show, unnamed } from "../core/bytes.js";
 import { href } from "../core/router.js";
 import { bind } from "../core/shortcuts.js";
 import { Authors } from "../model/authors.js";
+import { withoutHeartbeats } from "../model/heartbeats.js";
 import { number } from "../model/units.js";
 import { authorCells, authorNotes, deletion, timeCell } from "../parts/author.js";
 import { forbidden } from "../parts/nomatch.js";
@@ -15,6 +17,8 @@ import { changeTexts, historyTexts } from "../texts_changes.js";
 /** @typedef {import("../model/authors.js").LoggedChange & {time?: number}} Row */
 
 const ROWS = 500;
+// Thousands of heartbeats can separate any two rows, which then need a search each. This fills a screen.
+const SEARCHES = 30;
 const t = changeTexts;
 
 /** @param {Authors} authors @param {Row} row */
@@ -28,8 +32,8 @@ function recentRow(authors, row) {
   ]);
 }
 
-/** @param {{attrs: {prefix: string, deletesOnly: boolean}}} vnode */
-export function Recent({ attrs: { prefix, deletesOnly } }) {
+/** @param {{attrs: {prefix: string, deletesOnly: boolean, hidesHeartbeats: boolean}}} vnode */
+export function Recent({ attrs: { prefix, deletesOnly, hidesHeartbeats } }) {
   /** @type {{rows: Row[], compacted: number, more: boolean} | undefined} */
   let found;
   /** @type {unknown} */
@@ -45,12 +49,13 @@ export function Recent({ attrs: { prefix, deletesOnly } }) {
     stop();
     const { signal } = control = new AbortController();
     try {
-      const response = await own("recent", { ...named("prefix", prefix), deletes_only: deletesOnly, limit: ROWS }, signal);
+      const query = { ...named("prefix", prefix), deletes_only: deletesOnly, hide_heartbeats: hidesHeartbeats, limit: ROWS };
+      const response = await own("recent", query, signal);
       if (!response) throw new Error(texts.lacks);
       const { items, compacted, more = false } = response;
       /** @type {Row[]} */
       const rows = items.map((/** @type {any} */ one) => ({ ...one, key: unnamed(one, "k") }));
-      [found, failure, authors] = [{ rows, compacted, more }, undefined, new Authors({ prefix }, m.redraw)];
+      [found, failure, authors] = [{ rows, compacted, more }, undefined, new Authors({ prefix }, m.redraw, SEARCHES)];
       authors.find(rows.map((row) => row.mod), compacted);
     } catch (error) {
       if (!signal.aborted) failure = error;
@@ -63,7 +68,9 @@ export function Recent({ attrs: { prefix, deletesOnly } }) {
     const { rows, compacted, more } = found;
     const stored = new Set(rows.filter((row) => row.deleted).map((row) => row.mod));
     const oldest = more ? rows.at(-1)?.mod ?? 0 : 0;
-    const logged = authors.changesUntil(compacted).filter((one) => one.deleted && one.mod >= oldest && !stored.has(one.mod));
+    const deletes = authors.changesUntil(compacted).filter((one) => one.deleted);
+    const logged = (hidesHeartbeats ? withoutHeartbeats(deletes, authors.records) : deletes)
+      .filter((one) => one.mod >= oldest && !stored.has(one.mod));
     return [...rows, ...logged].sort((a, b) => b.mod - a.mod);
   };
 
@@ -85,10 +92,11 @@ export function Recent({ attrs: { prefix, deletesOnly } }) {
         }, shown.length ? [
           m(".recent.headings", t.headings.map((text, i) => m("span", { class: i ? "" : "right" }, text))),
           shown.map((row) => recentRow(authors, row)),
-        ] : m(".empty.dim", m("p", forbidden(prefix) ?? t.none))),
+        ] : m(".empty.dim", m("p", forbidden(prefix) ?? (hidesHeartbeats ? t.noneButHeartbeats : t.none)))),
         authorNotes(authors),
         m(".foot.notes[role=status]", [
           m("span", t.recentSum(shown.length, found.more || rows.length > ROWS, deletesOnly)),
+          hidesHeartbeats && m("span", { title: t.heartbeatsAbout }, t.heartbeatsHidden),
           found.compacted > 0 && m("span", historyTexts.compacted(found.compacted)),
           m(".gap"), m("button", { onclick: load }, t.refresh),
         ]),
