@@ -1,6 +1,7 @@
 /* Formats the output of "chorad history". */
 #include "internal.h"
 
+#include "chorad/audit_rules.h"
 #include "chorad/base/json_writer.h"
 #include "chorad/base/quote.h"
 
@@ -68,13 +69,18 @@ static void put_action_cell(struct history_table *t,
                             const Chorad__AuditRecord *record,
                             const Chorad__AuditKey *key)
 {
-    if (strcmp(record->method, AUDIT_EXPIRY_METHOD) == 0)
+    struct audit_rule rule;
+
+    if (audit_describe_rule(record, NULL, &rule))
+        buf_printf(&t->cell, "%s", rule.action);
+    else if (strcmp(record->method, AUDIT_EXPIRY_METHOD) == 0)
         buf_printf(&t->cell, "lease expiry");
     else if (history_ends_lease(record))
         buf_printf(&t->cell, "lease revoke");
     else
         history_put_text(&t->cell,
                          key != NULL ? audit_op_name(key->op) : record->method);
+    audit_rule_close(&rule);
     if (record->time != 0 && strcmp(record->result, "ok") != 0) {
         buf_printf(&t->cell, " (");
         history_put_text(&t->cell, record->result);
@@ -86,11 +92,16 @@ static void put_action_cell(struct history_table *t,
 static void put_subject(struct buf *out, const Chorad__AuditRecord *record,
                         const Chorad__AuditKey *key)
 {
-    if (key == NULL)
+    struct audit_rule rule;
+
+    if (audit_describe_rule(record, NULL, &rule))
+        buf_append(out, rule.subject.data, rule.subject.len);
+    else if (key == NULL)
         history_put_text(out,
                          record->request[0] != '\0' ? record->request : "-");
     else
         quote_shell_word(out, codec_bytes(key->key));
+    audit_rule_close(&rule);
     if (key != NULL && key->range_end.len > 0) {
         buf_printf(out, " up to ");
         quote_shell_word(out, codec_bytes(key->range_end));
