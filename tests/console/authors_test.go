@@ -198,10 +198,10 @@ func TestAuthorsBehindHeartbeats(t *testing.T) {
 	u.write("css:input[name=from]", "12")
 	u.must(u.tab.Do(`release()`, nil))
 	u.seeRows("a.recent", slices.Repeat([]string{`\d+` + timeCell + "–" + addressCell + " put .*"}, 21)...)
-	u.until(`searches === 2 && document.querySelector("input[name=from]").value === "12"`)
+	u.until(`searches === 3 && document.querySelector("input[name=from]").value === "12"`)
 	u.to("#/history?key=/who/health&at=900")
 	u.seeRows(".version[aria-selected=true]", "900"+timeCell+"0 B"+addressCell)
-	u.until(`searches === 3`)
+	u.until(`searches === 4`)
 }
 
 // The endpoint finds the newest changes among more keys than it searches in one step.

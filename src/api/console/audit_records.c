@@ -1,12 +1,15 @@
 /* Implements the `audit` endpoint: calls chorad.Audit/Search with the user's token, and
- * returns the records of the revisions that it has found. The service checks the permission. */
+ * returns the records of the revisions that it has found, or those of limits and revocations.
+ * The service checks the permission. */
 #include "internal.h"
 
 #include "chorad/audit.h"
+#include "chorad/audit_rules.h"
 #include "chorad/codec.h"
 #include "chorad/grpc_local.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 /* The most keys in a response. It is written on a shard, which also serves clients. */
 #define AUDIT_RESPONSE_KEYS_MAX 4000
@@ -17,6 +20,7 @@ struct audit_lookup {
     struct rpc_local *call; /* NULL: the call has ended */
     struct arena arena;
     const Chorad__AuditResponse *found;
+    bool wants_rules;
     size_t keys; /* in the response so far */
     size_t key_bytes;
 };
@@ -70,6 +74,41 @@ static void json_out_audit_records(struct audit_lookup *lookup,
     }
 }
 
+static void json_out_audit_rule(const Chorad__AuditRecord *record,
+                                const struct audit_rule *rule,
+                                struct json_object *row)
+{
+    json_out_int(row, "after", audit_position(record));
+    json_out_int(row, "time", (int64_t)record->time);
+    json_out_text(row, "user", record->user);
+    json_out_text(row, "address", record->address);
+    json_out_text(row, "action", rule->action);
+    json_out_bytes(row, "subject", "subject64",
+                   bytes_of(rule->subject.data, rule->subject.len));
+    json_out_true(row, "uncertain", strcmp(record->result, "ok") != 0);
+    if (rule->kind == AUDIT_RULE_LIMIT)
+        json_out_bytes(row, "k", "k64",
+                       bytes_of(rule->target.data, rule->target.len));
+}
+
+/* Leaves out the records of certificates, because each renewal makes some. Requests that have
+ * failed are of another kind. */
+static void json_out_audit_rules(const Chorad__AuditResponse *found,
+                                 struct json_object *list)
+{
+    for (size_t i = found->n_records; i > 0; i--) {
+        const Chorad__AuditRecord *record = found->records[i - 1];
+        struct audit_rule rule;
+
+        if (record->kind != AUDIT_ADMIN || record->other_timeline)
+            continue;
+        if (audit_describe_rule(record, found, &rule) &&
+            rule.kind != AUDIT_RULE_CERTIFICATE)
+            json_out_audit_rule(record, &rule, json_out_item(list));
+        audit_rule_close(&rule);
+    }
+}
+
 static void json_out_audit_members(const Chorad__AuditResponse *found,
                                    struct json_object *list)
 {
@@ -91,9 +130,12 @@ static void respond_audit_records(struct audit_lookup *lookup)
     struct json_object *response = json_object_new_object();
     struct buf json = {0};
 
-    json_out_audit_records(lookup, json_out_list(response, "items"));
+    if (lookup->wants_rules)
+        json_out_audit_rules(lookup->found, json_out_list(response, "rules"));
+    else
+        json_out_audit_records(lookup, json_out_list(response, "items"));
     json_out_audit_members(lookup->found, json_out_list(response, "members"));
-    if (lookup->found->next_until_revision > 0)
+    if (lookup->found->next_until_revision > 0 && !lookup->wants_rules)
         json_out_int(response, "next", lookup->found->next_until_revision);
     json_out_json(&json, response);
     respond_json(lookup->x, bytes_of(json.data, json.len));
@@ -146,6 +188,7 @@ void audit_records_reply(struct job *job)
 
     lookup->responder.closed = on_lookup_closed;
     lookup->x = job->x;
+    lookup->wants_rules = ask_bool(job, "rules");
     http_set_user(job->x, &lookup->responder);
     lookup->call =
         rpc_local_open(job->console->config.rpc, job->shard,
@@ -164,7 +207,10 @@ int audit_records_run(struct job *job)
     struct bytes key = ask_bytes(job, "key");
     struct span span = span_of_prefix(&job->arena, ask_bytes(job, "prefix"));
 
-    if (key.len > 0) {
+    /* Only a query without a key finds the records of administration. */
+    if (ask_bool(job, "rules")) {
+        query.key = audit_binary(bytes_of("", 0));
+    } else if (key.len > 0) {
         query.key = audit_binary(key);
     } else {
         query.key = audit_binary(span.begin.len > 0 ? span.begin : zero);

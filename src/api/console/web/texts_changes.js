@@ -24,6 +24,8 @@ export const changeTexts = {
   showHeartbeats: "Show heartbeats",
   heartbeatsHidden: "Heartbeats and locks are hidden.",
   heartbeatsAbout: "Heartbeats are the changes of keys that have a lease, or that are written more than 5 times in an hour.",
+  uncertain: (/** @type {string} */ action) => `possibly ${action}`,
+  rulesFailed: (/** @type {string} */ why) => `Changes of limits and revocations are missing: ${why}`,
   noneButHeartbeats: "No changes, apart from any heartbeats.",
   kinds: { "+": "new", "-": "deleted", "~": "changed" },
   absent: "not created yet",

@@ -1,5 +1,5 @@
 // Lists the newest changes below a prefix: every delete, and the latest put of each key.
-// It can hide heartbeats.
+// It can hide heartbeats, and it adds the changes of limits and revocations.
 import m from "mithril";
 import { own } from "../core/api.js";
 import { named, show, unnamed } from "../core/bytes.js";
@@ -7,14 +7,16 @@ import { href } from "../core/router.js";
 import { bind } from "../core/shortcuts.js";
 import { Authors } from "../model/authors.js";
 import { withoutHeartbeats } from "../model/heartbeats.js";
-import { number } from "../model/units.js";
-import { authorCells, authorNotes, deletion, timeCell } from "../parts/author.js";
+import { findRuleChanges } from "../model/rules.js";
+import { clock, number } from "../model/units.js";
+import { authorCells, authorNotes, deletion, originCells, timeCell } from "../parts/author.js";
 import { forbidden } from "../parts/nomatch.js";
 import { moveFocus } from "../parts/roving.js";
 import { texts } from "../texts.js";
 import { changeTexts, historyTexts } from "../texts_changes.js";
 
 /** @typedef {import("../model/authors.js").LoggedChange & {time?: number}} Row */
+/** @typedef {import("../model/rules.js").RuleChange} RuleChange */
 
 const ROWS = 500;
 // Thousands of heartbeats can separate any two rows, which then need a search each. This fills a screen.
@@ -32,18 +34,40 @@ function recentRow(authors, row) {
   ]);
 }
 
+/** @param {RuleChange} change */
+function ruleRow(change) {
+  const action = change.uncertain ? t.uncertain(change.action) : change.action;
+  return m("a.recent[tabindex=-1]", { href: change.prefix === undefined ? href("access") : href("cluster", { limits: 1 }) }, [
+    m("span.none.right.dim", "–"), m("span.time.dim", { title: new Date(change.time).toISOString() }, clock(change.time)),
+    originCells(change), m("b", { class: "warn cut", title: action }, action),
+    m("span.cut.mono", { title: change.subject }, m("bdi[dir=ltr]", change.subject)),
+  ]);
+}
+
 /** @param {{attrs: {prefix: string, deletesOnly: boolean, hidesHeartbeats: boolean}}} vnode */
 export function Recent({ attrs: { prefix, deletesOnly, hidesHeartbeats } }) {
   /** @type {{rows: Row[], compacted: number, more: boolean} | undefined} */
   let found;
   /** @type {unknown} */
   let failure;
+  /** @type {RuleChange[]} */
+  let rules = [];
+  /** @type {unknown} */
+  let rulesFailure;
   let authors = new Authors({ prefix }, m.redraw);
   let control = new AbortController();
 
   const stop = () => {
     control.abort();
     authors.close();
+  };
+  const loadRules = async (/** @type {AbortSignal} */ signal) => {
+    try {
+      [rules, rulesFailure] = [await findRuleChanges(prefix, signal), undefined];
+    } catch (error) {
+      if (!signal.aborted) rulesFailure = error;
+    }
+    m.redraw();
   };
   const load = async () => {
     stop();
@@ -57,12 +81,13 @@ export function Recent({ attrs: { prefix, deletesOnly, hidesHeartbeats } }) {
       const rows = items.map((/** @type {any} */ one) => ({ ...one, key: unnamed(one, "k") }));
       [found, failure, authors] = [{ rows, compacted, more }, undefined, new Authors({ prefix }, m.redraw, SEARCHES)];
       authors.find(rows.map((row) => row.mod), compacted);
+      if (!deletesOnly) loadRules(signal);
     } catch (error) {
       if (!signal.aborted) failure = error;
     }
     m.redraw();
   };
-  /** The store's changes, and the deletes that only the audit logs still have. */
+  /** The store's changes, and the deletes and rule changes that only the audit logs have. */
   const allRows = () => {
     if (!found) return [];
     const { rows, compacted, more } = found;
@@ -71,7 +96,8 @@ export function Recent({ attrs: { prefix, deletesOnly, hidesHeartbeats } }) {
     const deletes = authors.changesUntil(compacted).filter((one) => one.deleted);
     const logged = (hidesHeartbeats ? withoutHeartbeats(deletes, authors.records) : deletes)
       .filter((one) => one.mod >= oldest && !stored.has(one.mod));
-    return [...rows, ...logged].sort((a, b) => b.mod - a.mod);
+    // The sort is stable, so a rule change stays above the revision that it followed.
+    return [...rules.filter((one) => one.mod >= oldest), ...rows, ...logged].sort((a, b) => b.mod - a.mod);
   };
 
   const unbind = bind({ r: load });
@@ -91,12 +117,13 @@ export function Recent({ attrs: { prefix, deletesOnly, hidesHeartbeats } }) {
           "aria-label": t.recent, onkeydown: (/** @type {KeyboardEvent} */ event) => { moveFocus(event); },
         }, shown.length ? [
           m(".recent.headings", t.headings.map((text, i) => m("span", { class: i ? "" : "right" }, text))),
-          shown.map((row) => recentRow(authors, row)),
+          shown.map((row) => ("action" in row ? ruleRow(row) : recentRow(authors, row))),
         ] : m(".empty.dim", m("p", forbidden(prefix) ?? (hidesHeartbeats ? t.noneButHeartbeats : t.none)))),
         authorNotes(authors),
         m(".foot.notes[role=status]", [
           m("span", t.recentSum(shown.length, found.more || rows.length > ROWS, deletesOnly)),
           hidesHeartbeats && m("span", { title: t.heartbeatsAbout }, t.heartbeatsHidden),
+          Boolean(rulesFailure) && m("span.warn", t.rulesFailed(texts.explain(rulesFailure))),
           found.compacted > 0 && m("span", historyTexts.compacted(found.compacted)),
           m(".gap"), m("button", { onclick: load }, t.refresh),
         ]),

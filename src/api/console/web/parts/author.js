@@ -20,12 +20,17 @@ export function timeCell(authors, { mod, time }) {
   return m("span.time.dim", { title: time ? t.approximate : t.noTime }, time ? clock(time) : "–");
 }
 
+/** @param {{user: string, address: string}} record */
+export function originCells({ user, address }) {
+  return [user, address].map((text) => (text ? m("span.cut", { title: text }, m("bdi", text)) : m("span.none.dim", "–")));
+}
+
 /** The user and the address. @param {Authors} authors @param {Change} change */
 export function authorCells(authors, { mod }) {
   const record = authors.records.get(mod);
   const unknown = !session.root || authors.isOff ? "" : record === null ? t.noRecord : "…";
   if (!record) return [m("span.cut.dim", unknown), m("span")];
-  return [record.user, record.address].map((text) => (text ? m("span.cut", { title: text }, m("bdi", text)) : m("span.none.dim", "–")));
+  return originCells(record);
 }
 
 /**
