@@ -35,6 +35,7 @@ enum history_column {
 
 /* The rows are made twice: first without `out`, to measure the columns. */
 struct history_table {
+    const Chorad__AuditResponse *found;
     struct buf *out;
     struct buf cell;
     size_t widths[HISTORY_COLUMNS];
@@ -71,7 +72,7 @@ static void put_action_cell(struct history_table *t,
 {
     struct audit_rule rule;
 
-    if (audit_describe_rule(record, NULL, &rule))
+    if (audit_describe_rule(record, t->found, &rule))
         buf_printf(&t->cell, "%s", rule.action);
     else if (strcmp(record->method, AUDIT_EXPIRY_METHOD) == 0)
         buf_printf(&t->cell, "lease expiry");
@@ -89,12 +90,14 @@ static void put_action_cell(struct history_table *t,
     end_history_cell(t, COLUMN_ACTION);
 }
 
-static void put_subject(struct buf *out, const Chorad__AuditRecord *record,
+static void put_subject(const struct history_table *t,
+                        const Chorad__AuditRecord *record,
                         const Chorad__AuditKey *key)
 {
+    struct buf *out = t->out;
     struct audit_rule rule;
 
-    if (audit_describe_rule(record, NULL, &rule))
+    if (audit_describe_rule(record, t->found, &rule))
         buf_append(out, rule.subject.data, rule.subject.len);
     else if (key == NULL)
         history_put_text(out,
@@ -138,12 +141,12 @@ static void put_history_row(struct history_table *t,
     put_origin_cell(t, COLUMN_ADDRESS, record, record->address);
     put_action_cell(t, record, key);
     if (t->out != NULL)
-        put_subject(t->out, record, key);
+        put_subject(t, record, key);
 }
 
-static void put_history_rows(struct history_table *t,
-                             const Chorad__AuditResponse *found)
+static void put_history_rows(struct history_table *t)
 {
+    const Chorad__AuditResponse *found = t->found;
     static const char *const titles[HISTORY_COLUMNS] = {
         "REVISION", "TIME", "USER", "ADDRESS", "ACTION"};
 
@@ -215,13 +218,13 @@ static void put_no_change(struct buf *out, const struct history_report *report)
 
 void history_print_table(struct buf *out, const struct history_report *report)
 {
-    struct history_table table = {0};
+    struct history_table table = {.found = report->found};
     struct buf notes = {0};
 
-    put_history_rows(&table, report->found);
+    put_history_rows(&table);
     table.out = out;
     if (report->found->n_records > 0)
-        put_history_rows(&table, report->found);
+        put_history_rows(&table);
     else
         put_no_change(out, report);
     history_put_notes(&notes, report);

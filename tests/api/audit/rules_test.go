@@ -20,7 +20,7 @@ func TestHistoryNamesRules(t *testing.T) {
 		s.Etcdctl("role", "add", role).Expect(t, 0, "")
 	}
 	want := regexp.MustCompile(`limit set +/jobs/ 100 MB\n.* limit set +/jobs/ 200 MB\n` +
-		`.* limit (removed or )?replaced +/jobs/ 100 MB.*\n.* limit set +each folder under /agents/ 1 MB\n` +
+		`.* limit replaced +/jobs/ 100 MB, now .*\n.* limit set +each folder under /agents/ 1 MB\n` +
 		`.* certificates revoked +user agent7\n.* RoleAdd +name:"reader"\n`)
 	var table string
 	if !harness.Eventually(harness.Patience(), func() bool {
