@@ -42,11 +42,11 @@ static int search_backup(struct undo_later *later, struct undo_watch *watch,
     if (later->backup_deletes == NULL) {
         later->backup_revision = choice->until_revision;
         err = undo_choose_history(choice, msg);
-        if (err == 0)
-            err = undo_backup_open_deletes(
-                &choice->location, choice->cluster->prefix,
-                &later->backup_revision, needed_revision,
-                &later->backup_deletes, msg);
+        if (err < 0)
+            return err;
+        err = undo_backup_open_deletes(
+            &choice->location, choice->cluster->prefix, &later->backup_revision,
+            needed_revision, &later->backup_deletes, msg);
     }
     if (err == 0 && later->backup_revision < needed_revision)
         err = err_set(msg, ERR_COMPACTED,

@@ -88,10 +88,10 @@ static void describes_each_row(void **state)
         Chorad__AuditRecord *list[REQUESTS_MAX];
         size_t n = 0;
 
-        for (; n < REQUESTS_MAX && rows[i].requests[n] != NULL; n++) {
+        do {
             records[n] = record_of(rows[i].requests[n]);
             list[n] = &records[n];
-        }
+        } while (++n < REQUESTS_MAX && rows[i].requests[n] != NULL);
         found.records = list;
         found.n_records = n;
         found.has_more = rows[i].has_more;
