@@ -135,31 +135,38 @@ static int try_audit_write(const struct audit_files *files,
     return err;
 }
 
-/* Deletes the oldest backup, or else with `even_current` the file. Returns false if there is none. */
-static bool delete_oldest_file(struct audit_file *file, bool even_current)
+/* Deletes the kind's oldest file, even the current one. Returns false if there is none. */
+static bool delete_oldest_file(struct audit_files *files,
+                               Chorad__AuditKind kind)
 {
+    struct audit_file *file = &files->of[kind];
     struct log_backup *backups;
     size_t n;
     bool has_deleted = log_backups_list(file->path, false, &backups, &n) == 0 &&
-                       (n > 0 || (even_current && file->bytes > 0)) &&
+                       (n > 0 || file->bytes > 0) &&
                        unlink(n > 0 ? backups[n - 1].path : file->path) == 0;
 
-    if (has_deleted && n == 0)
+    if (has_deleted && n == 0) {
         file->bytes = 0;
+        audit_files_add_gap(
+            files, kind,
+            &(struct audit_gap){0, file->begun_ms, {"the disk was full"}});
+    }
     log_backups_free(backups, n);
     return has_deleted;
 }
 
-/* Deletes a file that is worth no more than the lines for `file`. */
+/* Puts yield to all lines, and deletes to those that are never routine. The rare changes stay,
+ * because another program may take whatever space is freed. */
 static bool free_audit_disk(struct audit_files *files,
                             const struct audit_file *file)
 {
-    if (delete_oldest_file(&files->of[AUDIT_PUTS], true))
-        return true;
-    return file != &files->of[AUDIT_PUTS] &&
-           file != &files->of[AUDIT_REFUSALS] &&
-           (delete_oldest_file(&files->of[AUDIT_DELETES], false) ||
-            delete_oldest_file(&files->of[AUDIT_RARE_PUTS], true));
+    bool is_frequent = file == &files->of[AUDIT_PUTS] ||
+                       file == &files->of[AUDIT_DELETES] ||
+                       file == &files->of[AUDIT_REFUSALS];
+
+    return delete_oldest_file(files, AUDIT_PUTS) ||
+           (!is_frequent && delete_oldest_file(files, AUDIT_DELETES));
 }
 
 int audit_disk_write(struct audit_files *files, struct audit_file *file,

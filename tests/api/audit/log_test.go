@@ -277,15 +277,24 @@ func TestPutsYieldOnAFullDisk(t *testing.T) {
 	s := harness.Start(t, harness.Options{Args: []string{"--audit-log", dir},
 		Wrap: []string{"unshare", "-m", "sh", "-c", `mount -t tmpfs -o size=300k none "$0" && exec "$@"`, dir}})
 	client := connect(t, s)
+	check := harness.MustCall(t)
+	check(client.Put(ctx(t), "/setting", ""))
+	lease, err := client.Grant(ctx(t), 3600)
+	harness.Must(t, err)
 	long := "/" + strings.Repeat("k", 900)
-	mustPutMany(t, client, long, 1000)
+	for range 300 {
+		lock := fmt.Sprintf("/lock%s/%x", long, lease.ID)
+		check(client.Put(ctx(t), lock, "", clientv3.WithLease(lease.ID)))
+		check(client.Delete(ctx(t), lock))
+	}
 	for i := range 20 {
-		_, err := client.Delete(ctx(t), fmt.Sprintf("%s%06d", long, i))
-		harness.Must(t, err)
+		check(client.Put(ctx(t), fmt.Sprint(long, i), ""))
+		check(client.Delete(ctx(t), fmt.Sprint(long, i)))
 	}
 	harness.Await(t, "all deletes", func() bool {
-		return strings.Count(fmt.Sprint(history(t, s, "--prefix", "/").Changes), "DeleteRange ok") == 20
+		return strings.Count(fmt.Sprint(history(t, s, "--prefix", long).Changes), "DeleteRange ok") == 20
 	})
+	awaitHistory(t, s, []string{"Put ok put:/setting"}, "/setting")
 }
 
 func TestLeasesWithoutKeysAreNoDeletes(t *testing.T) {
