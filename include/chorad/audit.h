@@ -71,6 +71,13 @@ static inline int64_t audit_position(const Chorad__AuditRecord *record)
     return record->revision != 0 ? record->revision : record->after_revision;
 }
 
+/* Returns whether the record's request has a range of keys, such as a prefix. */
+static inline bool audit_names_range(const Chorad__AuditRecord *record)
+{
+    return record->request[0] != '\0' &&
+           strstr(record->request, "range_end:") != NULL;
+}
+
 /* Returns the kind that has the copies of AUDIT_PUTS or AUDIT_DELETES. */
 static inline Chorad__AuditKind audit_rare_kind(Chorad__AuditKind kind)
 {
@@ -87,7 +94,7 @@ static inline Chorad__AuditKind audit_plain_kind(Chorad__AuditKind kind)
 
 /* ---- rare.c: tells rare changes from routine ones; pure ---- */
 
-/* The recent changes of each key, in 1.5 MiB. Set `seed` to a secret, and zero the rest. */
+/* The recent changes of each key, in 2 MiB. Set `seed` to a secret, and zero the rest. */
 struct audit_series {
     uint64_t seed;
     struct series_set *sets;
@@ -97,8 +104,10 @@ struct audit_series {
 struct audit_revision {
     const struct mvcc_change *changes; /* as from mvcc_txn_changes */
     size_t n;
-    const char *address; /* identifies the client's connection */
+    const char *user;
+    const char *address;
     bool is_txn;
+    bool has_range;  /* the request names a range of keys */
     uint64_t now_ns; /* monotonic */
 };
 

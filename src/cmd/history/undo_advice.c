@@ -24,11 +24,6 @@ bool history_ends_lease(const Chorad__AuditRecord *record)
            has_method(record, "LeaseRevoke");
 }
 
-static bool is_range_request(const Chorad__AuditRecord *record)
-{
-    return strstr(record->request, "range_end:") != NULL;
-}
-
 /* etcd's clients name the key of a lock or an election NAME/LEASE, and release it with an
  * ordinary delete. A number without a letter is more likely a time. */
 static bool ends_in_lease_id(const Chorad__AuditKey *key)
@@ -48,7 +43,7 @@ static bool looks_like_unlock(const struct history_report *report,
                               const Chorad__AuditRecord *record)
 {
     return !history_asks_for_key(report->query) && record->n_keys == 1 &&
-           !is_range_request(record) &&
+           !audit_names_range(record) &&
            record->keys[0]->op == AUDIT_OP_DELETE &&
            ends_in_lease_id(record->keys[0]);
 }
@@ -122,7 +117,7 @@ static bool is_incidental(const struct history_report *report,
     if (report->prefix.len == 0 ||
         bytes_cmp(report->prefix, bytes_of_string("/")) == 0)
         return true;
-    if (record->n_keys > 1 || is_range_request(record))
+    if (record->n_keys > 1 || audit_names_range(record))
         return false;
     folder = subfolder_of(report->prefix, codec_bytes(record->keys[0]->key));
     for (size_t i = 0; i < found->n_records; i++)
@@ -260,7 +255,7 @@ static void put_delete_advice(struct buf *out,
                               const struct history_report *report,
                               const Chorad__AuditRecord *record)
 {
-    if (is_range_request(record) && report->query->key.len > 0) {
+    if (audit_names_range(record) && report->query->key.len > 0) {
         buf_printf(
             out,
             "Revision %" PRId64

@@ -146,11 +146,13 @@ static void fill_write_record(struct auditor *auditor,
 }
 
 static bool is_rare_write(struct auditor *auditor,
-                          const struct node_caller *caller,
-                          const struct node_request *request)
+                          const struct node_request *request,
+                          const Chorad__AuditRecord *record)
 {
-    struct audit_revision revision = {.address = caller->address,
+    struct audit_revision revision = {.user = record->user,
+                                      .address = record->address,
                                       .is_txn = request->kind == REQUEST_TXN,
+                                      .has_range = audit_names_range(record),
                                       .now_ns = request->applied_ns};
 
     if (request->revision == 0)
@@ -169,8 +171,8 @@ void auditor_record_write(struct auditor *auditor,
     record.user = audit_text(caller->user);
     record.address = audit_text(caller->address);
     record.method = audit_text(caller->method);
-    record.is_rare = is_rare_write(auditor, caller, request);
     fill_write_record(auditor, request, &record);
+    record.is_rare = is_rare_write(auditor, request, &record);
     auditor_record(auditor, &record);
 }
 

@@ -2,16 +2,18 @@
  *
  * Terms
  *
+ *   client  A user on a host. It may have many connections, one after the other.
  *   series  The puts of one key, or its deletes, while no pause of SERIES_PAUSE_MINUTES comes
  *           between them. Leased keys often have a new name each time, so all those that one
- *           connection deletes form one series.
+ *           client deletes by name or revokes form one series.
  *   lock    A leased key that ends in the ID of its lease, as in etcd's clients, or that was put
- *           once and is deleted by a transaction, as in Python's etcd3.
+ *           once and is deleted by a transaction, as in Python's etcd3. It is released by its
+ *           name, and alone.
  *
  * A put with a lease is routine, unless the key had none before. So is the release of a lock.
- * Any other change is rare if it is among the first SERIES_FIRST of its series, or among the
- * SERIES_SWITCHES after them that come from another connection than the change before.
- * A heartbeat without a lease thus has at most 10 rare puts, however long it runs.
+ * Of a series, the first SERIES_RARE changes are rare. So are as many more that come from
+ * another connection than the change before, and as many from another client. A heartbeat
+ * without a lease thus has at most 15 rare puts, however long it runs.
  *
  * The series are in a set-associative table, and are forgotten when the member stops. */
 #include "internal.h"
@@ -23,8 +25,7 @@
 
 #include <stdlib.h>
 
-#define SERIES_FIRST 5
-#define SERIES_SWITCHES 5
+#define SERIES_RARE 5
 /* An hourly heartbeat is one series too. */
 #define SERIES_PAUSE_MINUTES 90
 /* A key with more puts than this continues a series that the member has forgotten. */
@@ -33,11 +34,18 @@
 #define SERIES_SETS 4096
 #define SERIES_WAYS 32
 
-struct series_entry {
-    uint32_t minute; /* of the last change */
+/* Checksums of the origin of a change. */
+struct series_origin {
+    uint16_t client;
     uint16_t connection;
+};
+
+struct series_entry {
+    uint32_t minute; /* these two are of the last change */
+    struct series_origin origin;
     uint8_t
-        changes; /* counts up to SERIES_FIRST + SERIES_SWITCHES; 0: unused */
+        changes; /* the rare ones, but for those of other clients; 0: unused */
+    uint8_t client_changes;
 };
 
 struct series_set {
@@ -50,7 +58,7 @@ struct series_set {
 struct series_change {
     uint64_t hash; /* of the series */
     uint32_t minute;
-    uint16_t connection;
+    struct series_origin origin;
     bool is_old_key;
 };
 
@@ -72,13 +80,30 @@ static struct series_entry *find_series(struct series_set *set,
             return &set->entries[i];
     for (uint32_t i = 0; i < SERIES_WAYS; i++) {
         way = set->next++ % SERIES_WAYS;
-        if (set->entries[way].changes < SERIES_FIRST ||
+        if (set->entries[way].changes < SERIES_RARE ||
             series_has_ended(&set->entries[way], change->minute))
             break;
     }
     set->tags[way] = tag;
     set->entries[way] = (struct series_entry){0};
     return &set->entries[way];
+}
+
+static bool count_rare_change(struct series_entry *entry,
+                              struct series_origin origin)
+{
+    if (entry->changes >= SERIES_RARE &&
+        entry->origin.client != origin.client &&
+        entry->client_changes < SERIES_RARE) {
+        entry->client_changes++;
+        return true;
+    }
+    if (entry->changes >= SERIES_RARE &&
+        (entry->changes == 2 * SERIES_RARE ||
+         entry->origin.connection == origin.connection))
+        return false;
+    entry->changes++;
+    return true;
 }
 
 /* Returns whether the change is rare. */
@@ -91,15 +116,13 @@ static bool extend_series(struct audit_series *series,
     if (series->sets == NULL)
         series->sets = mem_zalloc(SERIES_SETS * sizeof(*series->sets));
     entry = find_series(&series->sets[change->hash % SERIES_SETS], change);
-    if (series_has_ended(entry, change->minute))
-        entry->changes =
-            entry->changes == 0 && change->is_old_key ? SERIES_FIRST - 1 : 0;
-    is_rare = entry->changes < SERIES_FIRST ||
-              (entry->changes < SERIES_FIRST + SERIES_SWITCHES &&
-               entry->connection != change->connection);
-    entry->changes += is_rare;
+    if (entry->changes == 0 && change->is_old_key)
+        entry->changes = SERIES_RARE - 1;
+    else if (series_has_ended(entry, change->minute))
+        *entry = (struct series_entry){0};
+    is_rare = count_rare_change(entry, change->origin);
     entry->minute = change->minute;
-    entry->connection = change->connection;
+    entry->origin = change->origin;
     return is_rare;
 }
 
@@ -112,42 +135,58 @@ static bool ends_in_lease(struct bytes key, int64_t lease)
     return key.len > 0 && key.data[key.len - 1] == '/';
 }
 
-static bool is_always_routine(const struct audit_revision *revision,
-                              const struct mvcc_change *change)
+static bool is_leased_heartbeat(const struct mvcc_change *change)
 {
-    if (!change->tombstone)
-        return change->lease != 0 &&
-               (change->previous_version == 0 || change->previous_lease != 0);
-    return change->previous_lease != 0 &&
-           ((revision->is_txn && change->previous_version == 1) ||
-            ends_in_lease(change->key, change->previous_lease));
+    return change->lease != 0 &&
+           (change->previous_version == 0 || change->previous_lease != 0);
+}
+
+static bool is_named_like_lock(const struct audit_revision *revision,
+                               const struct mvcc_change *change)
+{
+    return (revision->is_txn && change->previous_version == 1) ||
+           ends_in_lease(change->key, change->previous_lease);
+}
+
+/* Returns a checksum of the user and the host. */
+static uint32_t client_checksum(const struct audit_revision *revision)
+{
+    const char *port = strrchr(revision->address, ':');
+
+    return crc32c(crc32c(0, revision->user, strlen(revision->user)),
+                  revision->address,
+                  port != NULL ? (size_t)(port - revision->address) : 0);
 }
 
 bool audit_series_add(struct audit_series *series,
                       const struct audit_revision *revision)
 {
-    struct bytes address = bytes_of_string(revision->address);
+    uint32_t client = client_checksum(revision);
     struct series_change next = {
         .minute = (uint32_t)(revision->now_ns / (60 * NS_PER_S)),
-        .connection = (uint16_t)crc32c(0, address.data, address.len)};
-    bool deletes_leased_key = false;
+        .origin = {
+            (uint16_t)client,
+            (uint16_t)crc32c(0, revision->address, strlen(revision->address))}};
+    const struct mvcc_change *released = NULL;
+    size_t releases = 0;
     bool is_rare = revision->changes == NULL;
 
     for (size_t i = 0; revision->changes != NULL && i < revision->n; i++) {
         const struct mvcc_change *change = &revision->changes[i];
 
-        if (is_always_routine(revision, change))
-            continue;
-        if (change->tombstone && change->previous_lease != 0) {
-            deletes_leased_key = true;
-            continue;
+        if (change->tombstone && change->previous_lease != 0 &&
+            !revision->has_range) {
+            released = change;
+            releases++;
+        } else if (!is_leased_heartbeat(change)) {
+            next.hash = map_hash(series->seed + change->tombstone, change->key);
+            next.is_old_key = change->previous_version >= SERIES_OLD_VERSION;
+            is_rare |= extend_series(series, &next);
         }
-        next.hash = map_hash(series->seed + change->tombstone, change->key);
-        next.is_old_key = change->previous_version >= SERIES_OLD_VERSION;
-        is_rare |= extend_series(series, &next);
     }
-    if (deletes_leased_key) {
-        next.hash = map_hash(~series->seed, address);
+    if (releases > 1 ||
+        (released != NULL && !is_named_like_lock(revision, released))) {
+        next.hash = map_hash(~series->seed, bytes_of(&client, sizeof(client)));
         next.is_old_key = false;
         is_rare |= extend_series(series, &next);
     }

@@ -16,6 +16,7 @@ static bool is_rare(struct audit_series *series, struct mvcc_change change,
     return audit_series_add(
         series, &(struct audit_revision){.changes = &change,
                                          .n = 1,
+                                         .user = "",
                                          .address = address,
                                          .now_ns = minute * MINUTE_NS});
 }
@@ -40,6 +41,10 @@ static void test_series_ends_with_a_pause(void **state)
         rare +=
             is_rare(&series, put_of("/a", 1), port % 2 ? "a:1" : "a:2", 10080);
     assert_int_equal(rare, 10);
+    for (unsigned host = 0; host < 100; host++)
+        rare +=
+            is_rare(&series, put_of("/a", 1), host % 2 ? "a:1" : "b:1", 10080);
+    assert_int_equal(rare, 15);
     delete.tombstone = true;
     assert_true(is_rare(&series, delete, "a:1", 10080));
     assert_true(is_rare(&series, put_of("/a", 1), "a:1", 10200));
@@ -74,7 +79,34 @@ static void test_leases(void **state)
     change.key = bytes_of_string("/agent1f");
     for (int i = 0; i < 20; i++)
         assert_int_equal(is_rare(&series, change, "a:1", 0), i < 5);
-    assert_true(is_rare(&series, change, "a:2", 0));
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(is_rare(&series, change, i % 2 ? "a:1" : "a:2", 0),
+                         i < 5);
+    assert_true(is_rare(&series, change, "b:1", 0));
+    audit_series_close(&series);
+}
+
+static void test_folder_of_registrations_is_no_lock(void **state)
+{
+    struct audit_series series = {.seed = 1};
+    const struct mvcc_change release = {.key = bytes_of_string("/services/1f"),
+                                        .tombstone = true,
+                                        .previous_lease = 0x1f,
+                                        .previous_version = 1};
+    const struct mvcc_change changes[] = {release, release};
+    struct audit_revision revision = {.changes = changes,
+                                      .n = 1,
+                                      .user = "",
+                                      .address = "a:1",
+                                      .is_txn = true};
+
+    (void)state;
+    assert_false(audit_series_add(&series, &revision));
+    revision.has_range = true;
+    assert_true(audit_series_add(&series, &revision));
+    revision.has_range = false;
+    revision.n = 2;
+    assert_true(audit_series_add(&series, &revision));
     audit_series_close(&series);
 }
 
@@ -105,6 +137,7 @@ int main(void)
         cmocka_unit_test(test_series_ends_with_a_pause),
         cmocka_unit_test(test_restart_keeps_one_put_of_an_old_heartbeat),
         cmocka_unit_test(test_leases),
+        cmocka_unit_test(test_folder_of_registrations_is_no_lock),
         cmocka_unit_test(test_new_keys_do_not_displace_50000_heartbeats),
     };
 
