@@ -13,6 +13,10 @@
 
 /* Enough for the line "stop". */
 #define FILE_TAIL_BYTES 256
+/* A smaller step of the clock gets no line. */
+#define CLOCK_STEP_MS 2000
+/* The kernel writes a line to the disk within this time. */
+#define WRITEBACK_MS 60000
 
 /* The files add up to 128 parts, which are 1 MiB each by default. The copies have another
  * extension, so that a collector of *.log gets each line once. */
@@ -40,6 +44,8 @@ void audit_files_init(struct audit_files *files,
     files->directory = config->directory;
     files->timeline = config->timeline;
     files->revision = config->revision;
+    files->clock_offset_ms = (int64_t)(clock_wall_ns() / NS_PER_MS) -
+                             (int64_t)(clock_mono_ns() / NS_PER_MS);
     files->has_removed_members = config->has_removed_members;
     for (size_t kind = 0; kind < AUDIT_KINDS; kind++) {
         const struct metric_label label = {"kind", audit_kinds[kind].name};
@@ -198,12 +204,12 @@ void audit_files_append(struct audit_files *files, Chorad__AuditKind kind,
         lose_audit_lines(files, kind, lines, &msg);
 }
 
-/* ---- startup and shutdown ---- */
+/* ---- events ---- */
 
 static void append_audit_event(struct audit_files *files,
-                               Chorad__AuditKind kind, const char *event)
+                               Chorad__AuditKind kind,
+                               Chorad__AuditRecord record)
 {
-    const Chorad__AuditRecord record = event_record(files, event);
     struct buf line = {0};
 
     audit_format(&line, &record);
@@ -211,6 +217,22 @@ static void append_audit_event(struct audit_files *files,
     audit_files_append(files, kind, bytes_of(line.data, line.len));
     buf_close(&line);
 }
+
+void audit_files_check_clock(struct audit_files *files)
+{
+    Chorad__AuditRecord step = event_record(files, AUDIT_CLOCK_EVENT);
+    int64_t offset_ms =
+        (int64_t)step.time - (int64_t)(clock_mono_ns() / NS_PER_MS);
+    int64_t step_ms = offset_ms - files->clock_offset_ms;
+
+    files->clock_offset_ms = offset_ms;
+    step.since = step.time - (uint64_t)step_ms;
+    for (Chorad__AuditKind kind = 0;
+         kind < AUDIT_KINDS && step_ms > CLOCK_STEP_MS; kind++)
+        append_audit_event(files, kind, step);
+}
+
+/* ---- startup and shutdown ---- */
 
 /* The queued lines are lost if the process is killed, and the unsynced ones if the host
  * fails. A member that has run without the log has a higher revision than at its last stop. */
@@ -236,8 +258,22 @@ static void check_last_line(struct audit_files *files, Chorad__AuditKind kind,
     arena_close(&arena);
 }
 
+/* Returns a time up to which the last run's lines have reached the disk, even those of a file
+ * that was quiet long before. */
+static uint64_t last_run_written_ms(const struct audit_files *files)
+{
+    uint64_t newest_ms = 0;
+    struct stat st;
+
+    for (size_t kind = 0; kind < AUDIT_KINDS; kind++)
+        if (stat(files->of[kind].path, &st) == 0 &&
+            (uint64_t)st.st_mtim.tv_sec * 1000 > newest_ms)
+            newest_ms = (uint64_t)st.st_mtim.tv_sec * 1000;
+    return newest_ms > WRITEBACK_MS ? newest_ms - WRITEBACK_MS : 0;
+}
+
 static void check_previous_run(struct audit_files *files,
-                               Chorad__AuditKind kind)
+                               Chorad__AuditKind kind, uint64_t written_ms)
 {
     int fd = audit_disk_open(files, &files->of[kind], NULL);
     char tail[FILE_TAIL_BYTES];
@@ -254,9 +290,11 @@ static void check_previous_run(struct audit_files *files,
         const char *last = memrchr(tail, '\n', len - 1);
 
         last = last != NULL ? last + 1 : tail;
+        if (written_ms < (uint64_t)st.st_mtim.tv_sec * 1000)
+            written_ms = (uint64_t)st.st_mtim.tv_sec * 1000;
         check_last_line(files, kind,
                         bytes_of(last, len - (size_t)(last - tail)),
-                        (uint64_t)st.st_mtim.tv_sec * 1000);
+                        written_ms);
         if (tail[len - 1] != '\n')
             (void)file_write_all(fd, "\n", 1, NULL);
     }
@@ -268,19 +306,21 @@ void audit_files_start(struct audit_files *files)
     /* A log without these files is new or from 0.4.0, and has no line about earlier removals. */
     bool lacks_removals = files->has_removed_members &&
                           access(files->of[AUDIT_RARE_DELETES].path, F_OK) != 0;
+    uint64_t written_ms = last_run_written_ms(files);
 
     /* After a failure, the first line reports the error. */
     (void)file_make_dirs(files->dir, NULL);
     for (Chorad__AuditKind kind = 0; kind < AUDIT_KINDS; kind++) {
-        check_previous_run(files, kind);
-        append_audit_event(files, kind, "start");
+        check_previous_run(files, kind, written_ms);
+        append_audit_event(files, kind, event_record(files, "start"));
     }
     if (lacks_removals)
-        append_audit_event(files, AUDIT_ADMIN, AUDIT_REMOVAL_EVENT);
+        append_audit_event(files, AUDIT_ADMIN,
+                           event_record(files, AUDIT_REMOVAL_EVENT));
 }
 
 void audit_files_stop(struct audit_files *files)
 {
     for (Chorad__AuditKind kind = 0; kind < AUDIT_KINDS; kind++)
-        append_audit_event(files, kind, "stop");
+        append_audit_event(files, kind, event_record(files, "stop"));
 }

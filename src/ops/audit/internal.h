@@ -17,6 +17,7 @@ bool audit_key_matches(const Chorad__AuditKey *key,
 /* ---- line.c ---- */
 
 #define AUDIT_TIME_LEN 24
+#define AUDIT_CLOCK_EVENT "clock"
 /* Appends a key as the content of a JSON string. */
 void audit_format_key(struct buf *out, struct bytes key);
 
@@ -80,6 +81,7 @@ struct audit_files {
     struct audit_file of[AUDIT_KINDS];
     struct log_rate warnings;
     bool has_removed_members; /* at startup */
+    int64_t clock_offset_ms;  /* of the wall clock from the monotonic one */
 };
 
 /* Does no I/O. */
@@ -89,6 +91,8 @@ void audit_files_close(struct audit_files *files);
 /* Write the lines "start" and "stop". A file that does not end with "stop" gets a gap. */
 void audit_files_start(struct audit_files *files);
 void audit_files_stop(struct audit_files *files);
+/* Writes the line "clock" if the wall clock was set forward since the last call. */
+void audit_files_check_clock(struct audit_files *files);
 /* Appends whole lines, after the line for an earlier gap. Lines that cannot be written
  * extend the gap. Without lines, it only records that gap and yields disk space. */
 void audit_files_append(struct audit_files *files, Chorad__AuditKind kind,
@@ -135,6 +139,10 @@ struct bytes audit_take_last_line(struct bytes *lines);
 struct kind_cursor {
     size_t found;
     size_t found_bytes;
+    /* The start of the period by the clock of the next lines, and as in a line. The text is empty
+     * without a `since`. */
+    uint64_t since_ms;
+    struct buf since;
     /* Of the oldest line so far. It is INT64_MAX unless that line is of the current timeline. */
     int64_t position;
     int64_t revision; /* of the oldest line that has its own, or 0 */
@@ -150,9 +158,7 @@ struct audit_matcher {
     struct buf key_needle;
     struct buf user_needle;
     struct buf timeline_suffix;
-    /* Times as in a line; empty without a `since`. The period begins at `since` by the slower
-     * of the caller's and the member's clock, and has surely begun at `within`. */
-    struct buf since;
+    /* A time as in a line, at which the period has surely begun; empty without a `since`. */
     struct buf within;
     Chorad__AuditMember result;
     Chorad__AuditCoverage coverage[AUDIT_KINDS];

@@ -108,6 +108,8 @@ static bool drain_audit_queues(struct audit *audit, bool always)
 
     for (Chorad__AuditKind kind = 0; kind < AUDIT_KINDS; kind++)
         had_lines |= drain_audit_queue(audit, kind, always);
+    /* The line about a step must follow those that have the old time. */
+    audit_files_check_clock(&audit->files);
     return had_lines;
 }
 

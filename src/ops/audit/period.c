@@ -2,18 +2,19 @@
  * search ends at the start of its period, and can skip the lines between two that it has seen.
  *
  * Times are in that order only while the clock is right. A line therefore belongs to the period
- * if any line before it in the same chunk does, whatever its own time is. */
+ * if any line before it in the same chunk does, whatever its own time is. And a line about a step
+ * of the clock moves the start of the period back (match.c). */
 #include "internal.h"
 
-static bool is_before_period(const struct audit_matcher *m,
+static bool is_before_period(const struct kind_cursor *cursor,
                              const struct line_head *head)
 {
-    return m->since.len > 0 &&
-           memcmp(head->time, m->since.data, AUDIT_TIME_LEN) < 0;
+    return cursor->since.len > 0 &&
+           memcmp(head->time, cursor->since.data, AUDIT_TIME_LEN) < 0;
 }
 
 /* Removes the lines before the period, and returns the last of them, if there are any. */
-static struct bytes drop_older_lines(const struct audit_matcher *m,
+static struct bytes drop_older_lines(const struct kind_cursor *cursor,
                                      struct bytes *lines)
 {
     struct bytes rest = *lines;
@@ -25,7 +26,7 @@ static struct bytes drop_older_lines(const struct audit_matcher *m,
 
         if (!audit_read_head(line, &head))
             continue;
-        if (!is_before_period(m, &head))
+        if (!is_before_period(cursor, &head))
             break;
         last = line;
         *lines = rest;
@@ -61,14 +62,11 @@ static void end_at_older_line(struct audit_matcher *m, Chorad__AuditKind kind,
         m->result.revision_before = audit_position(record);
 }
 
-bool audit_period_take(struct audit_matcher *m, Chorad__AuditKind kind,
-                       struct bytes lines)
+static bool match_newest_first(struct audit_matcher *m, Chorad__AuditKind kind,
+                               struct bytes lines)
 {
-    struct bytes older = drop_older_lines(m, &lines);
-    const Chorad__AuditRecord *first = NULL;
-
-    for (struct bytes rest = lines; rest.len > 0;) {
-        struct bytes line = audit_take_last_line(&rest);
+    while (lines.len > 0) {
+        struct bytes line = audit_take_last_line(&lines);
 
         if (line.len > 0 && !audit_matcher_take(m, kind, line)) {
             m->coverage[kind].begins = 0;
@@ -76,6 +74,27 @@ bool audit_period_take(struct audit_matcher *m, Chorad__AuditKind kind,
             return false;
         }
     }
+    return true;
+}
+
+bool audit_period_take(struct audit_matcher *m, Chorad__AuditKind kind,
+                       struct bytes lines)
+{
+    const struct kind_cursor *cursor = &m->cursors[kind];
+    const Chorad__AuditRecord *first = NULL;
+    struct bytes unmatched = lines;
+    struct bytes older;
+    uint64_t since_ms;
+
+    do {
+        struct bytes newer = unmatched;
+
+        since_ms = cursor->since_ms;
+        older = drop_older_lines(cursor, &newer);
+        unmatched.len -= newer.len;
+        if (!match_newest_first(m, kind, newer))
+            return false;
+    } while (older.len > 0 && cursor->since_ms < since_ms);
     if (older.len > 0) {
         end_at_older_line(m, kind, older);
         return false;
@@ -83,7 +102,7 @@ bool audit_period_take(struct audit_matcher *m, Chorad__AuditKind kind,
     while (first == NULL && lines.len > 0)
         first = move_to_line(m, kind, audit_take_first_line(&lines));
     return first == NULL || first->revision == 0 ||
-           m->cursors[kind].position >= m->query->from_revision;
+           cursor->position >= m->query->from_revision;
 }
 
 /* Administration is never skipped, because the removal of a member concerns earlier revisions. */
@@ -103,7 +122,8 @@ bool audit_period_skips(struct audit_matcher *m, Chorad__AuditKind kind,
     bool is_too_new;
     bool is_stored;
 
-    if (!audit_read_head(line, &head) || is_before_period(m, &head) ||
+    if (!audit_read_head(line, &head) ||
+        is_before_period(&m->cursors[kind], &head) ||
         !audit_matcher_is_current(m, line))
         return false;
     is_too_new =

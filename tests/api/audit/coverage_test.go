@@ -4,6 +4,7 @@ package audit
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,8 +16,8 @@ import (
 	"chorad.tests/api/harness"
 )
 
-// setClock restarts the member with a wall clock that is off by this much.
-func setClock(t *testing.T, s *harness.Server, offset time.Duration) {
+// setClock restarts the member with a wall clock that is off by this much. The result sets it again.
+func setClock(t *testing.T, s *harness.Server, offset time.Duration) func(time.Duration) {
 	dir := harness.TempDir(t)
 	library, file := filepath.Join(dir, "clock.so"), filepath.Join(dir, "offset")
 	harness.MustRun(t, "cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", library,
@@ -25,6 +26,13 @@ func setClock(t *testing.T, s *harness.Server, offset time.Duration) {
 	s.Shutdown(t)
 	s.SetEnv("LD_PRELOAD="+library, "FAULTCLOCK_FILE="+file)
 	harness.Must(t, s.Run())
+	return func(offset time.Duration) {
+		// The member has mapped the file, so it must not be truncated.
+		open, err := os.OpenFile(file, os.O_WRONLY, 0)
+		harness.Must(t, err)
+		_, err = open.Write(binary.NativeEndian.AppendUint64(nil, uint64(offset)))
+		harness.Must(t, errors.Join(err, open.Close()))
+	}
 }
 
 func deleteThrough(t *testing.T, s *harness.Server, key string) {
@@ -54,6 +62,18 @@ func TestSlowClockHidesNoDelete(t *testing.T) {
 	// Once the clock is right again, only the order of the lines shows when the delete was made.
 	setClock(t, slow, 0)
 	awaitOutput(t, s, ` delete +/a\n`, "/a", "--since", "10m")
+}
+
+func TestCorrectedClockHidesNoChange(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1).Members[0]
+	s.SetArgs("--audit-log", harness.TempDir(t)) // has no line with the right time
+	set := setClock(t, s, -time.Hour)
+	harness.PutOnce(t, s, "/a")
+	// These fill more than the chunk that a search reads at once.
+	mustPutMany(t, connect(t, s), "/"+strings.Repeat("k", 900), 1000)
+	set(0)
+	awaitHistory(t, s, []string{"Put ok put:/a"}, "/a", "--since", "10m")
 }
 
 func TestRemovedMemberIsAdmitted(t *testing.T) {
