@@ -118,6 +118,12 @@ static int read_history_words(struct history_search *c,
                        "quote a key or a time that has blanks",
                        n_args);
     options->key = n_args > 0 ? args[0] : NULL;
+    if (n_args > 0 && options->since != NULL &&
+        history_key_continues_since(options->since, args[0]))
+        return err_set(msg, ERR_INVALID,
+                       "--since cannot use the word %s; write a time such as "
+                       "17:00, 17:00+01:00 or \"yesterday 17:00\"",
+                       args[0]);
     return 0;
 }
 

@@ -35,7 +35,8 @@ uint64_t history_records_begin(const struct history_report *report,
         /* A member of 0.4.0 has the rare changes only among the others. */
         size_t own = kind < member->n_coverage ? kind : audit_plain_kind(kind);
 
-        if (own < member->n_coverage &&
+        /* A search that has run out of time does not know where the records begin. */
+        if (member->unread_time == 0 && own < member->n_coverage &&
             member->coverage[own]->begins_revision != EMPTY_REVISION &&
             member->coverage[own]->begins > begins)
             begins = member->coverage[own]->begins;
@@ -108,6 +109,14 @@ const Chorad__AuditRecord *history_removal(const struct history_report *report)
     return last;
 }
 
+/* It reports neither its clock nor a removal, and as the endpoint it drops the rare changes. */
+bool history_member_is_too_old(const struct history_report *report,
+                               const Chorad__AuditMember *member)
+{
+    return member->error[0] == '\0' && member->now == 0 &&
+           (report->query->since > 0 || history_depends_on_records(report));
+}
+
 static bool member_lacks_records(const struct history_report *report,
                                  const Chorad__AuditMember *member)
 {
@@ -115,6 +124,7 @@ static bool member_lacks_records(const struct history_report *report,
         if (history_gap_matters(report, member->gaps[i]))
             return true;
     return member->error[0] != '\0' ||
+           history_member_is_too_old(report, member) ||
            (member->damaged_lines > 0 && history_depends_on_records(report));
 }
 

@@ -27,6 +27,8 @@ static inline bool history_asks_for_key(const Chorad__AuditQuery *query)
 /* Reads the value of --since. ERR_INVALID. */
 int history_parse_since(const char *text, uint64_t now_ms, uint64_t *since_ms,
                         struct errmsg *msg);
+/* Returns whether the key is probably meant as part of a time of day, such as "am" or "CET". */
+bool history_key_continues_since(const char *since, const char *key);
 /* Returns the value of --since with the arguments that continue it, and removes those from
  * `*args`. ssh drops the quotes of "2h ago". The caller frees the result. */
 char *history_join_since(const char *since, char ***args, int *n_args,
@@ -48,6 +50,9 @@ bool history_needs_kind(const struct history_report *report,
 /* Returns whether the lines that a gap has lost could change the list. */
 bool history_gap_matters(const struct history_report *report,
                          const Chorad__AuditRecord *gap);
+/* Returns whether the member runs 0.4.0, and the list may lack something for that reason. */
+bool history_member_is_too_old(const struct history_report *report,
+                               const Chorad__AuditMember *member);
 /* Returns the newest removal of a member whose records could change the list, or NULL. */
 const Chorad__AuditRecord *history_removal(const struct history_report *report);
 /* Returns whether the list is known to lack no change and no author. */
@@ -58,8 +63,13 @@ bool history_is_complete(const struct history_report *report);
 /* Appends a sentence, and a newline, for each reason why the list may be incomplete. */
 void history_put_notes(struct buf *out, const struct history_report *report);
 
-/* ---- undo_advice.c ---- */
+/* ---- undo_choice.c ---- */
 
+bool history_has_method(const Chorad__AuditRecord *record, const char *method);
+bool history_has_deleted_key(const Chorad__AuditRecord *record);
+bool history_is_revertible(const Chorad__AuditRecord *record);
+bool history_looks_like_unlock(const struct history_report *report,
+                               const Chorad__AuditRecord *record);
 /* Returns whether the record's keys were deleted with their lease. */
 bool history_ends_lease(const Chorad__AuditRecord *record);
 /* Returns the newest delete that is worth reverting, or NULL. */
@@ -68,6 +78,9 @@ const Chorad__AuditRecord *history_last_delete(
 /* Returns the last change of the asked key if that has overwritten a value, or else NULL. */
 const Chorad__AuditRecord *history_last_overwrite(
     const struct history_report *report);
+
+/* ---- undo_advice.c ---- */
+
 void history_put_undo_command(struct buf *out,
                               const struct history_report *report,
                               const Chorad__AuditRecord *record);
@@ -80,6 +93,9 @@ void history_put_undo_advice(struct buf *out,
 /* Appends a server's text. It is escaped if a terminal could act on it. */
 void history_put_text(struct buf *out, const char *text);
 void history_print_table(struct buf *out, const struct history_report *report);
+
+/* ---- print_json.c ---- */
+
 void history_print_json(struct buf *out, const struct history_report *report);
 
 #endif

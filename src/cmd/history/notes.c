@@ -112,6 +112,13 @@ static void put_member_notes(struct buf *out,
 {
     if (member->error[0] != '\0')
         put_error_note(out, member);
+    if (history_member_is_too_old(report, member)) {
+        buf_printf(out, "Member ");
+        put_member_name(out, member);
+        buf_printf(out, " runs chorad 0.4.0, which allows for neither wrong "
+                        "clocks nor removed members. As the endpoint, it also "
+                        "omits older rare changes.\n");
+    }
     put_gap_note(out, report, member);
     if (member->damaged_lines > 0 && history_depends_on_records(report)) {
         buf_printf(out, "The audit log of member ");
@@ -153,10 +160,10 @@ static void put_coverage_note(struct buf *out,
                rare_begins < begins ? "routine " : "", kind_nouns[kind]);
     audit_format_time(out, begins);
     if (rare_begins == 0) {
-        buf_printf(out, ", and those of the other %s cover the whole period",
+        buf_printf(out, ", and those of rare %s cover the whole period",
                    kind_nouns[kind]);
     } else if (rare_begins < begins) {
-        buf_printf(out, ", and those of the other %s to ", kind_nouns[kind]);
+        buf_printf(out, ", and those of rare %s to ", kind_nouns[kind]);
         audit_format_time(out, rare_begins);
     }
     buf_printf(out, ".\n");

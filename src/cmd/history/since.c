@@ -103,6 +103,13 @@ int history_parse_since(const char *text, uint64_t now_ms, uint64_t *since_ms,
     return err;
 }
 
+bool history_key_continues_since(const char *since, const char *key)
+{
+    return starts_with_time_of_day(since) &&
+           fnmatch("@([ap]m|[AP]M|today|yesterday|+([A-Z])T)", key,
+                   FNM_EXTMATCH) == 0;
+}
+
 /* Returns the value followed by the words, if that is a time, or else NULL. */
 static char *join_since_words(const char *since, char *const *words, int n,
                               uint64_t now_ms)

@@ -91,7 +91,7 @@ func TestRemovedMemberIsAdmitted(t *testing.T) {
 	awaitOutput(t, s, `^No change was found for the key /b at any time.\n$`, "/b")
 	harness.Await(t, "a leader", func() bool { return s.Etcdctl("put", "/other", "").Code == 0 })
 	compact(t, connect(t, s))
-	awaitOutput(t, s, `(?s)^It is unknown whether there was a change for the key /b .*A member was removed`, "/b")
+	awaitOutput(t, s, `(?s)^The records are incomplete, and show no change for the key /b .*A member was removed`, "/b")
 }
 
 // ssh removes the quotes around a time that has blanks.

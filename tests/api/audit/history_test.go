@@ -174,6 +174,7 @@ func TestMistakes(t *testing.T) {
 		"is empty":             {""},
 		"at most 1000":         {"/a", "--limit", "1001"},
 		"--since":              {"--since", "last christmas"},
+		"the word CET":         {"--since", "00:00", "CET"},
 		"takes one key":        {"/a", "/b", "--since", "1h"},
 	} {
 		harness.Run(t, harness.Chorad(t), append([]string{"history"}, args...)...).Expect(t, 128, pattern)
@@ -234,6 +235,10 @@ func TestUndoAdviceIsHarmless(t *testing.T) {
 	do(clientv3.OpPut("/app/jobs/1", "second"))
 	runUndo(t, history(t, s, "/app/jobs/1", "--limit", "1").UndoOverwrite)
 	s.Etcdctl("get", "/app/jobs/1", "--print-value-only").Expect(t, 0, "^first\n$")
+
+	// The undo of this transaction would delete a key that the list does not show.
+	do(clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpPut("/app/jobs/1", "third"), clientv3.OpPut("/app/jobs/10", "")}, nil))
+	runHistory(t, s, "/app/jobs/1").Expect(t, 0, `read it before you add --yes.\nchorad undo .* --until-revision \d+\n$`)
 }
 
 func TestPagingPassesRequestsWithoutARevision(t *testing.T) {

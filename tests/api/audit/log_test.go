@@ -240,7 +240,7 @@ func TestOnlyAKillLeavesAGap(t *testing.T) {
 	since := time.Now().UTC().Format(time.RFC3339Nano)
 	s.Etcdctl("put", "/c", "").Expect(t, 0, "")
 	compact(t, connect(t, s))
-	out := runHistory(t, s, "/b").Expect(t, 0, "^It is unknown whether there was a change for the key /b at any time")
+	out := runHistory(t, s, "/b").Expect(t, 0, "^The records are incomplete, and show no change for the key /b at any time")
 	harness.RequireText(t, out, "1 damaged line")
 	if n := strings.Count(out, "did not stop cleanly"); n != 1 {
 		t.Errorf("%d notes on one crash:\n%s", n, out)
