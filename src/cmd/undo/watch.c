@@ -15,6 +15,7 @@
 /* A server sends nothing while it searches, so each revision extends the timeout. etcd passes
  * at most 10,000 revisions per second to a lagging watcher. */
 #define SEARCH_NS_PER_REVISION 200000
+#define SHORT_SEARCH_REVISIONS 10000
 /* The ID in the response to a progress request. */
 #define ALL_WATCHERS (-1)
 
@@ -183,8 +184,8 @@ static int await_watch_progress(struct undo_watch *watch, int64_t revision,
         if (now_ns > deadline_ns)
             return err_set(msg, ERR_DEADLINE,
                            "the server did not report its progress in time. "
-                           "Raise --command-timeout, and connect to a member, "
-                           "not to etcd's gRPC proxy");
+                           "Connect to a member, not to etcd's gRPC proxy, or "
+                           "else raise --command-timeout");
         err = 0;
         if (now_ns >= request_due_ns) {
             request_due_ns = now_ns + PROGRESS_REQUEST_NS;
@@ -197,6 +198,24 @@ static int await_watch_progress(struct undo_watch *watch, int64_t revision,
     return err;
 }
 
+/* etcd's gRPC proxy never reports progress. A watcher that needs no search shows that within the
+ * plain timeout, while a long search would get many minutes. */
+static int check_progress_reports(const struct undo_watch *watch,
+                                  int64_t revision, struct errmsg *msg)
+{
+    struct undo_watch probe = *watch;
+    int err;
+
+    probe.revision = revision - 1;
+    err = create_range_watcher(&probe, watch->changes[0].kv.key,
+                               watch->changes[0].kv.key, msg);
+    if (err == 0)
+        err = await_watch_progress(&probe, revision, msg);
+    undo_watch_close(&probe);
+    /* The search itself meets the same compaction, and has the revision to report. */
+    return err == ERR_COMPACTED ? 0 : err;
+}
+
 int undo_watch_catch_up(struct undo_watch *watch, int64_t revision,
                         struct errmsg *msg)
 {
@@ -204,7 +223,10 @@ int undo_watch_catch_up(struct undo_watch *watch, int64_t revision,
 
     if (watch->revision >= revision)
         return 0;
-    if (watch->stream == NULL)
+    if (watch->stream == NULL &&
+        revision - watch->revision > SHORT_SEARCH_REVISIONS)
+        err = check_progress_reports(watch, revision, msg);
+    if (err == 0 && watch->stream == NULL)
         err = create_range_watchers(watch, msg);
     /* Without a stream, all keys have been marked already. */
     if (err == 0 && watch->stream != NULL)
