@@ -109,7 +109,8 @@ static void record_call_status(struct rpc_call *call, Chorad__AuditKind kind,
     Chorad__AuditRecord record = call_audit_record(call);
     struct audit_keys keys = {.arena = &call->arena};
 
-    record.request = call_describe_request(call, &call->arena);
+    record.request =
+        call_describe_request(call, error[0] == '\0', &call->arena);
     /* The key of a permission is neither read nor written. */
     if (type != NULL && call->service != &service_auth)
         audit_keys_add_request(&keys, type, call->request);

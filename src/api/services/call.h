@@ -351,9 +351,11 @@ void call_keep_user(struct rpc_call *call, const struct auth_who *who);
 const ProtobufCMessageDescriptor *call_request_type(
     const struct rpc_call *call);
 
-/* Returns the request as text for a log, without any secret, or "". */
-char *call_describe_request(struct rpc_call *call, struct arena *arena);
-/* Returns the name that an Authenticate call has tried. No log may take it from elsewhere. */
+/* Returns the request as text for a log, without any secret, or "". A call that is known to have
+ * succeeded keeps a user's whole name, even if it has deleted that user. */
+char *call_describe_request(struct rpc_call *call, bool has_succeeded,
+                            struct arena *arena);
+/* Returns the name in a login, or in a request about a user. No log may take it from elsewhere. */
 struct quoted_login call_login_name(struct rpc_call *call, struct arena *arena);
 
 /* Returns a record with the caller and the method. It borrows from the call. */

@@ -55,6 +55,9 @@ func TestPasswordInLoginName(t *testing.T) {
 	enableAuth(t, s)
 	tryLogins(t, s, console, name)
 	tryLogins(t, s, console, realName)
+	for _, line := range []string{"user get " + name, "user delete " + name, "user grant-role " + name + " root"} {
+		s.Etcdctl(strings.Fields("--user root:planted-secret "+line)...).Expect(t, 1, "user name not found")
+	}
 	runCommands()
 
 	for by, request := range map[string]string{"app": `name:"app:..."`, realName: `name:"` + realName + `"`} {

@@ -1,6 +1,7 @@
 /* Describes a call's origin and request for the audit log and the server log. */
 #include "services/call.h"
 
+#include "chorad/base/pb.h"
 #include "chorad/base/quote.h"
 #include "chorad/codec.h"
 #include "election.pb-c.h"
@@ -48,30 +49,46 @@ const ProtobufCMessageDescriptor *call_request_type(const struct rpc_call *call)
     return method != NULL ? method->input : NULL;
 }
 
-struct quoted_login call_login_name(struct rpc_call *call, struct arena *arena)
+/* The user's name is the first field of a login, and of each request about a user. */
+static struct bytes requested_user(const struct rpc_call *call)
 {
-    struct request_auth login;
-    bool is_user;
+    struct pb_reader reader = pb_over(call->request);
+    struct bytes name = bytes_of("", 0);
+    struct pb_field field;
 
-    if (request_read_auth(REQUEST_ASKED_TO_AUTHENTICATE, call->request,
-                          &login) < 0)
-        login.name = bytes_of("", 0);
-    is_user = auth_user_exists(services_of(call)->auth, login.name);
-    if (login.name.len > LOGIN_NAME_BYTES_MAX)
-        login.name.len = LOGIN_NAME_BYTES_MAX;
-    return quote_login(arena, login.name, is_user);
+    while (pb_next(&reader, &field) == PB_FIELD)
+        if (field.number == 1 && field.wire == PB_LEN)
+            name = field.bytes;
+    return name;
 }
 
-char *call_describe_request(struct rpc_call *call, struct arena *arena)
+struct quoted_login call_login_name(struct rpc_call *call, struct arena *arena)
+{
+    struct bytes name = requested_user(call);
+    bool is_user = auth_user_exists(services_of(call)->auth, name);
+
+    if (name.len > LOGIN_NAME_BYTES_MAX)
+        name.len = LOGIN_NAME_BYTES_MAX;
+    return quote_login(arena, name, is_user);
+}
+
+char *call_describe_request(struct rpc_call *call, bool has_succeeded,
+                            struct arena *arena)
 {
     const ProtobufCMessageDescriptor *type = call_request_type(call);
+    bool is_login = type == &etcdserverpb__authenticate_request__descriptor;
 
-    if (type == &etcdserverpb__authenticate_request__descriptor)
-        return arena_take_string(
-            arena,
-            mem_printf("name:\"%s\"", call_login_name(call, arena).marked));
-    return type != NULL ? codec_describe(type, call->request, arena)
-                        : arena_strdup(arena, "");
+    if (type == NULL)
+        return arena_strdup(arena, "");
+    if (is_login || (!has_succeeded && strncmp(type->short_name, "AuthUser",
+                                               strlen("AuthUser")) == 0)) {
+        struct quoted_login name = call_login_name(call, arena);
+
+        if (is_login || strcmp(name.marked, name.user) != 0)
+            return arena_take_string(arena,
+                                     mem_printf("name:\"%s\"", name.marked));
+    }
+    return codec_describe(type, call->request, arena);
 }
 
 Chorad__AuditRecord call_audit_record(struct rpc_call *call)

@@ -96,7 +96,7 @@ static struct call_report *new_call_report(struct rpc_call *call,
     r->services = services_of(call);
     r->remote = arena_strdup(&r->arena, rpc_peer(call));
     r->user = arena_strdup(&r->arena, call_user(call));
-    r->request = call_describe_request(call, &r->arena);
+    r->request = call_describe_request(call, false, &r->arena);
     (void)snprintf(r->path, sizeof(r->path), "/%s/%s", call->service->name,
                    call->method->name);
     r->may_wait = call->method->on_cancel != NULL;
