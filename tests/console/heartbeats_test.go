@@ -94,3 +94,13 @@ func TestHeartbeatsAndAuthors(t *testing.T) {
 	u.to("#/changes?in=/who/")
 	u.seeRows("a.recent", strings.Join(rows, "\n"))
 }
+
+func TestDeletedRegistrationsAreNoHeartbeats(t *testing.T) {
+	m := start(t)
+	for _, key := range []string{"/services/a", "/services/b"} {
+		m.call("/v3/kv/put", object{"key": encode(key), "lease": m.call("/v3/lease/grant", object{"TTL": "600"})["ID"]})
+	}
+	m.call("/v3/kv/deleterange", object{"key": encode("/services/"), "range_end": encode("/services0")})
+	m.lock(1)
+	visit(t, m, "#/changes").seeRows("a.recent", "4 .* /services/a", "4 .* /services/b")
+}

@@ -4,6 +4,8 @@
 #define HOUR_MS INT64_C(3600000)
 /* The age that is assumed for a key whose creation has no time. It needs 1,000 puts. */
 #define UNKNOWN_AGE_HOURS 200
+/* These changes of a revision show whether it has deleted the keys of several leases. */
+#define SAMPLED_CHANGES 8
 
 /* The hour before a change. */
 struct heartbeat_hour {
@@ -112,8 +114,8 @@ static int note_heartbeat_lease(void *arg, const struct mvcc_kv *kv)
     return 0;
 }
 
-bool heartbeat_had_lease(struct mvcc_reader *reader, struct bytes key,
-                         int64_t rev)
+static int64_t heartbeat_lease_at(struct mvcc_reader *reader, struct bytes key,
+                                  int64_t rev)
 {
     /* A put that has outlasted a compaction can be read only from that revision on. */
     int64_t compacted = mvcc_compacted(mvcc_of_reader(reader));
@@ -124,5 +126,49 @@ bool heartbeat_had_lease(struct mvcc_reader *reader, struct bytes key,
     int64_t lease = 0;
     int err = mvcc_range(reader, &range, note_heartbeat_lease, &lease, &result);
 
-    return err == 0 && lease != 0;
+    return err == 0 ? lease : 0;
+}
+
+bool heartbeat_had_lease(struct mvcc_reader *reader, struct bytes key,
+                         int64_t rev)
+{
+    return heartbeat_lease_at(reader, key, rev) != 0;
+}
+
+/* The first keys that a revision has deleted. */
+struct deleted_sample {
+    struct buf keys[SAMPLED_CHANGES];
+    size_t n;
+};
+
+static int sample_deleted_key(void *arg, const struct mvcc_change *change)
+{
+    struct deleted_sample *sample = arg;
+
+    if (change->tombstone)
+        buf_append(&sample->keys[sample->n++], change->key.data,
+                   change->key.len);
+    return change->rev.sub + 1 < SAMPLED_CHANGES ? 0 : MVCC_ENOUGH;
+}
+
+bool heartbeat_is_release(struct mvcc_reader *reader, struct bytes key,
+                          int64_t rev)
+{
+    const struct mvcc_past past = {.from = rev, .to = rev, .max_revs = 1};
+    int64_t lease = heartbeat_lease_at(reader, key, rev - 1);
+    struct deleted_sample sample = {0};
+    bool is_release = lease != 0;
+    int64_t next;
+
+    /* After a failure, the key's own lease decides. */
+    if (is_release)
+        (void)mvcc_changes(reader, &past, sample_deleted_key, &sample, &next);
+    for (size_t i = 0; i < sample.n; i++) {
+        struct bytes other = bytes_of(sample.keys[i].data, sample.keys[i].len);
+
+        if (is_release && bytes_cmp(other, key) != 0)
+            is_release = heartbeat_lease_at(reader, other, rev - 1) == lease;
+        buf_close(&sample.keys[i]);
+    }
+    return is_release;
 }

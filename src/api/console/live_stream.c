@@ -209,7 +209,7 @@ static void inspect_delete(const struct live_scan *scan)
                                  .key =
                                      bytes_of(scan->key.data, scan->key.len)};
 
-    if (!heartbeat_had_lease(scan->reader, change.key, change.rev.main - 1) &&
+    if (!heartbeat_is_release(scan->reader, change.key, change.rev.main) &&
         !heartbeat_delete_repeats(scan->reader, scan->stream->times, change.key,
                                   change.rev.main))
         report_change(scan->stream, &change);

@@ -142,7 +142,7 @@ static void take_rare_deletes(struct job *job, struct bytes key, int64_t rev)
 
     for (; rev > recent->omitted && leased <= HEARTBEAT_CHANGES;
          rev = heartbeat_previous_delete(job->reader, key, rev)) {
-        if (heartbeat_had_lease(job->reader, key, rev - 1)) {
+        if (heartbeat_is_release(job->reader, key, rev)) {
             leased++;
             continue;
         }
