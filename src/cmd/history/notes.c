@@ -128,6 +128,13 @@ static void put_member_notes(struct buf *out,
                    member->damaged_lines == 1 ? "" : "s");
     }
     put_clock_note(out, report, member);
+    if (member->has_clock_step && shows_record_of(report->found, member->id)) {
+        buf_printf(out, "The clock of member ");
+        put_member_name(out, member);
+        buf_printf(
+            out,
+            " was set forward, so the list includes times before --since.\n");
+    }
 }
 
 static void put_removal_note(struct buf *out,

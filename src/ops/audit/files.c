@@ -227,9 +227,8 @@ void audit_files_check_clock(struct audit_files *files)
 
     files->clock_offset_ms = offset_ms;
     step.since = step.time - (uint64_t)step_ms;
-    for (Chorad__AuditKind kind = 0;
-         kind < AUDIT_KINDS && step_ms > CLOCK_STEP_MS; kind++)
-        append_audit_event(files, kind, step);
+    if (step_ms > CLOCK_STEP_MS)
+        append_audit_event(files, AUDIT_ADMIN, step);
 }
 
 /* ---- startup and shutdown ---- */

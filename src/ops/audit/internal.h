@@ -91,7 +91,7 @@ void audit_files_close(struct audit_files *files);
 /* Write the lines "start" and "stop". A file that does not end with "stop" gets a gap. */
 void audit_files_start(struct audit_files *files);
 void audit_files_stop(struct audit_files *files);
-/* Writes the line "clock" if the wall clock was set forward since the last call. */
+/* Writes the line "clock" to the administration if the wall clock was set forward since the last call. */
 void audit_files_check_clock(struct audit_files *files);
 /* Appends whole lines, after the line for an earlier gap. Lines that cannot be written
  * extend the gap. Without lines, it only records that gap and yields disk space. */
@@ -139,10 +139,6 @@ struct bytes audit_take_last_line(struct bytes *lines);
 struct kind_cursor {
     size_t found;
     size_t found_bytes;
-    /* The start of the period by the clock of the next lines, and as in a line. The text is empty
-     * without a `since`. */
-    uint64_t since_ms;
-    struct buf since;
     /* Of the oldest line so far. It is INT64_MAX unless that line is of the current timeline. */
     int64_t position;
     int64_t revision; /* of the oldest line that has its own, or 0 */
@@ -158,7 +154,10 @@ struct audit_matcher {
     struct buf key_needle;
     struct buf user_needle;
     struct buf timeline_suffix;
-    /* A time as in a line, at which the period has surely begun; empty without a `since`. */
+    /* The earliest time that a line of the period may have, and a time at which the period has
+     * surely begun. The texts are as in a line, and empty without a `since`. */
+    uint64_t since_ms;
+    struct buf since;
     struct buf within;
     Chorad__AuditMember result;
     Chorad__AuditCoverage coverage[AUDIT_KINDS];

@@ -41,11 +41,11 @@ static struct bytes shared_key_start(const Chorad__AuditQuery *query)
     return bytes_of(key.data, len);
 }
 
-static void set_cursor_since(struct kind_cursor *cursor, uint64_t since_ms)
+static void set_matched_since(struct audit_matcher *m, uint64_t since_ms)
 {
-    cursor->since_ms = since_ms;
-    cursor->since.len = 0;
-    audit_format_time(&cursor->since, since_ms);
+    m->since_ms = since_ms;
+    m->since.len = 0;
+    audit_format_time(&m->since, since_ms);
 }
 
 /* The period begins by the slower of the caller's and the member's clock. */
@@ -57,8 +57,7 @@ static void set_matched_period(struct audit_matcher *m, uint64_t now_ms)
 
     if (m->query->now == 0)
         own = since;
-    for (size_t kind = 0; kind < AUDIT_KINDS; kind++)
-        set_cursor_since(&m->cursors[kind], own < since ? own : since);
+    set_matched_since(m, own < since ? own : since);
     audit_format_time(&m->within,
                       (own > since ? own : since) + RECORD_DELAY_MS);
 }
@@ -104,8 +103,7 @@ void audit_matcher_close(struct audit_matcher *m)
     buf_close(&m->key_needle);
     buf_close(&m->user_needle);
     buf_close(&m->timeline_suffix);
-    for (size_t kind = 0; kind < AUDIT_KINDS; kind++)
-        buf_close(&m->cursors[kind].since);
+    buf_close(&m->since);
     buf_close(&m->within);
     arena_close(&m->arena);
     arena_close(&m->scratch);
@@ -188,15 +186,15 @@ void audit_matcher_add_gap(struct audit_matcher *m,
 }
 
 /* The lines before a clock was set forward may be too old by that step. */
-static void allow_for_clock_step(struct kind_cursor *cursor,
+static void allow_for_clock_step(struct audit_matcher *m,
                                  const Chorad__AuditRecord *step)
 {
     uint64_t step_ms = step->time > step->since ? step->time - step->since : 0;
 
-    if (cursor->since.len > 0)
-        set_cursor_since(cursor, cursor->since_ms > step_ms
-                                     ? cursor->since_ms - step_ms
-                                     : 0);
+    if (m->since.len == 0)
+        return;
+    set_matched_since(m, m->since_ms > step_ms ? m->since_ms - step_ms : 0);
+    m->result.has_clock_step = true;
 }
 
 static void add_matched_event(struct audit_matcher *m,
@@ -205,7 +203,7 @@ static void add_matched_event(struct audit_matcher *m,
     if (strcmp(record->event, "gap") == 0)
         audit_matcher_add_gap(m, record);
     else if (strcmp(record->event, AUDIT_CLOCK_EVENT) == 0)
-        allow_for_clock_step(&m->cursors[record->kind], record);
+        allow_for_clock_step(m, record);
     else if (strcmp(record->event, AUDIT_REMOVAL_EVENT) == 0 &&
              m->result.removal == NULL)
         m->result.removal = (void *)codec_copy(&record->base, &m->arena);

@@ -6,15 +6,15 @@
  * of the clock moves the start of the period back (match.c). */
 #include "internal.h"
 
-static bool is_before_period(const struct kind_cursor *cursor,
+static bool is_before_period(const struct audit_matcher *m,
                              const struct line_head *head)
 {
-    return cursor->since.len > 0 &&
-           memcmp(head->time, cursor->since.data, AUDIT_TIME_LEN) < 0;
+    return m->since.len > 0 &&
+           memcmp(head->time, m->since.data, AUDIT_TIME_LEN) < 0;
 }
 
 /* Removes the lines before the period, and returns the last of them, if there are any. */
-static struct bytes drop_older_lines(const struct kind_cursor *cursor,
+static struct bytes drop_older_lines(const struct audit_matcher *m,
                                      struct bytes *lines)
 {
     struct bytes rest = *lines;
@@ -26,7 +26,7 @@ static struct bytes drop_older_lines(const struct kind_cursor *cursor,
 
         if (!audit_read_head(line, &head))
             continue;
-        if (!is_before_period(cursor, &head))
+        if (!is_before_period(m, &head))
             break;
         last = line;
         *lines = rest;
@@ -80,7 +80,6 @@ static bool match_newest_first(struct audit_matcher *m, Chorad__AuditKind kind,
 bool audit_period_take(struct audit_matcher *m, Chorad__AuditKind kind,
                        struct bytes lines)
 {
-    const struct kind_cursor *cursor = &m->cursors[kind];
     const Chorad__AuditRecord *first = NULL;
     struct bytes unmatched = lines;
     struct bytes older;
@@ -89,12 +88,12 @@ bool audit_period_take(struct audit_matcher *m, Chorad__AuditKind kind,
     do {
         struct bytes newer = unmatched;
 
-        since_ms = cursor->since_ms;
-        older = drop_older_lines(cursor, &newer);
+        since_ms = m->since_ms;
+        older = drop_older_lines(m, &newer);
         unmatched.len -= newer.len;
         if (!match_newest_first(m, kind, newer))
             return false;
-    } while (older.len > 0 && cursor->since_ms < since_ms);
+    } while (older.len > 0 && m->since_ms < since_ms);
     if (older.len > 0) {
         end_at_older_line(m, kind, older);
         return false;
@@ -102,10 +101,10 @@ bool audit_period_take(struct audit_matcher *m, Chorad__AuditKind kind,
     while (first == NULL && lines.len > 0)
         first = move_to_line(m, kind, audit_take_first_line(&lines));
     return first == NULL || first->revision == 0 ||
-           cursor->position >= m->query->from_revision;
+           m->cursors[kind].position >= m->query->from_revision;
 }
 
-/* Administration is never skipped, because the removal of a member concerns earlier revisions. */
+/* Administration is never skipped, because its removals and clock steps concern earlier lines. */
 bool audit_period_may_skip(const struct audit_matcher *m,
                            Chorad__AuditKind kind)
 {
@@ -122,8 +121,7 @@ bool audit_period_skips(struct audit_matcher *m, Chorad__AuditKind kind,
     bool is_too_new;
     bool is_stored;
 
-    if (!audit_read_head(line, &head) ||
-        is_before_period(&m->cursors[kind], &head) ||
+    if (!audit_read_head(line, &head) || is_before_period(m, &head) ||
         !audit_matcher_is_current(m, line))
         return false;
     is_too_new =

@@ -126,13 +126,24 @@ static void scan_next_chunk(struct file_scanner *s, Chorad__AuditKind kind)
         files->at++;
 }
 
+static bool has_unread_chunk(const struct file_scanner *s,
+                             Chorad__AuditKind kind)
+{
+    return s->files[kind].at < s->files[kind].n;
+}
+
 /* Returns false if the search has ended early. It reads one chunk of each kind in any case. */
 static bool scan_all_kinds(struct file_scanner *s)
 {
+    /* The steps of the clock move the start of the period for the other kinds. */
+    while (s->scan->query->since > 0 && has_unread_chunk(s, AUDIT_ADMIN) &&
+           clock_mono_ns() <= s->scan->deadline_ns &&
+           s->scan->between(s->scan->arg))
+        scan_next_chunk(s, AUDIT_ADMIN);
     for (bool is_first = true, has_more = true; has_more; is_first = false) {
         has_more = false;
         for (Chorad__AuditKind kind = 0; kind < AUDIT_KINDS; kind++) {
-            if (s->files[kind].at == s->files[kind].n)
+            if (!has_unread_chunk(s, kind))
                 continue;
             if (!s->scan->between(s->scan->arg) ||
                 (!is_first && clock_mono_ns() > s->scan->deadline_ns))
@@ -148,10 +159,10 @@ static void note_unread_lines(struct file_scanner *s, struct buf *error)
 {
     Chorad__AuditMember *result = &s->matcher.result;
 
-    for (size_t kind = 0; kind < AUDIT_KINDS; kind++) {
+    for (Chorad__AuditKind kind = 0; kind < AUDIT_KINDS; kind++) {
         const Chorad__AuditCoverage *coverage = result->coverage[kind];
 
-        if (s->files[kind].at == s->files[kind].n)
+        if (!has_unread_chunk(s, kind))
             continue;
         if (coverage->begins > result->unread_time)
             result->unread_time = coverage->begins;

@@ -70,10 +70,12 @@ func TestCorrectedClockHidesNoChange(t *testing.T) {
 	s.SetArgs("--audit-log", harness.TempDir(t)) // has no line with the right time
 	set := setClock(t, s, -time.Hour)
 	harness.PutOnce(t, s, "/a")
-	// These fill more than the chunk that a search reads at once.
+	// Each round fills more than the chunk that a search reads or skips at once.
 	mustPutMany(t, connect(t, s), "/"+strings.Repeat("k", 900), 1000)
 	set(0)
-	awaitHistory(t, s, []string{"Put ok put:/a"}, "/a", "--since", "10m")
+	mustPutMany(t, connect(t, s), "/"+strings.Repeat("k", 900), 1000)
+	r := awaitHistory(t, s, []string{"Put ok put:/a"}, "/a", "--since", "10m")
+	harness.RequireText(t, fmt.Sprint(r.Notes), "was set forward")
 }
 
 func TestRemovedMemberIsAdmitted(t *testing.T) {
