@@ -106,7 +106,7 @@ struct audit_revision {
     size_t n;
     const char *user;
     const char *address;
-    bool is_txn;
+    const char *method;
     bool has_range;  /* the request names a range of keys */
     uint64_t now_ns; /* monotonic */
 };

@@ -151,7 +151,7 @@ static bool is_rare_write(struct auditor *auditor,
 {
     struct audit_revision revision = {.user = record->user,
                                       .address = record->address,
-                                      .is_txn = request->kind == REQUEST_TXN,
+                                      .method = record->method,
                                       .has_range = audit_names_range(record),
                                       .now_ns = request->applied_ns};
 

@@ -5,7 +5,8 @@
  *   client  A user on a host. It may have many connections, one after the other.
  *   series  The puts of one key, or its deletes, while no pause of SERIES_PAUSE_MINUTES comes
  *           between them. Leased keys often have a new name each time, so all those that one
- *           client deletes by name or revokes form one series.
+ *           client removes in one way, such as by name, by range or by revocation, form
+ *           one series.
  *   lock    A leased key that ends in the ID of its lease, as in etcd's clients, or that was put
  *           once and is deleted by a transaction, as in Python's etcd3. It is released by its
  *           name, and alone.
@@ -141,11 +142,13 @@ static bool is_leased_heartbeat(const struct mvcc_change *change)
            (change->previous_version == 0 || change->previous_lease != 0);
 }
 
-static bool is_named_like_lock(const struct audit_revision *revision,
-                               const struct mvcc_change *change)
+static bool is_lock_release(const struct audit_revision *revision,
+                            const struct mvcc_change *change)
 {
-    return (revision->is_txn && change->previous_version == 1) ||
-           ends_in_lease(change->key, change->previous_lease);
+    return !revision->has_range &&
+           ((strcmp(revision->method, "Txn") == 0 &&
+             change->previous_version == 1) ||
+            ends_in_lease(change->key, change->previous_lease));
 }
 
 /* Returns a checksum of the user and the host. */
@@ -174,8 +177,7 @@ bool audit_series_add(struct audit_series *series,
     for (size_t i = 0; revision->changes != NULL && i < revision->n; i++) {
         const struct mvcc_change *change = &revision->changes[i];
 
-        if (change->tombstone && change->previous_lease != 0 &&
-            !revision->has_range) {
+        if (change->tombstone && change->previous_lease != 0) {
             released = change;
             releases++;
         } else if (!is_leased_heartbeat(change)) {
@@ -184,9 +186,10 @@ bool audit_series_add(struct audit_series *series,
             is_rare |= extend_series(series, &next);
         }
     }
-    if (releases > 1 ||
-        (released != NULL && !is_named_like_lock(revision, released))) {
-        next.hash = map_hash(~series->seed, bytes_of(&client, sizeof(client)));
+    if (released != NULL &&
+        (releases > 1 || !is_lock_release(revision, released))) {
+        next.hash = map_hash(~series->seed ^ client ^ revision->has_range,
+                             bytes_of_string(revision->method));
         next.is_old_key = false;
         is_rare |= extend_series(series, &next);
     }

@@ -18,6 +18,7 @@ static bool is_rare(struct audit_series *series, struct mvcc_change change,
                                          .n = 1,
                                          .user = "",
                                          .address = address,
+                                         .method = "",
                                          .now_ns = minute * MINUTE_NS});
 }
 
@@ -98,14 +99,18 @@ static void test_folder_of_registrations_is_no_lock(void **state)
                                       .n = 1,
                                       .user = "",
                                       .address = "a:1",
-                                      .is_txn = true};
+                                      .method = "Txn"};
 
     (void)state;
     assert_false(audit_series_add(&series, &revision));
     revision.has_range = true;
-    assert_true(audit_series_add(&series, &revision));
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(audit_series_add(&series, &revision), i < 5);
     revision.has_range = false;
     revision.n = 2;
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(audit_series_add(&series, &revision), i < 5);
+    revision.method = "LeaseRevoke";
     assert_true(audit_series_add(&series, &revision));
     audit_series_close(&series);
 }
