@@ -174,7 +174,7 @@ int audit_disk_write(struct audit_files *files, struct audit_file *file,
 {
     int err = try_audit_write(files, file, lines, msg);
 
-    /* The log may have a disk of its own that is smaller than its size. */
+    /* Other files may have filled a disk on which the log keeps no reserve. */
     while (err == ERR_NOSPC && free_audit_disk(files, file))
         err = try_audit_write(files, file, lines, msg);
     return err;

@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 /* Enough for the line "stop". */
@@ -300,6 +301,27 @@ static void check_previous_run(struct audit_files *files,
     (void)close(fd);
 }
 
+/* The rare changes never yield to other lines, so they would fill a disk that is too small. */
+static void fit_files_to_disk(struct audit_files *files)
+{
+    uint64_t usable;
+    uint64_t total = 0;
+    struct statvfs disk;
+
+    if (statvfs(files->dir, &disk) != 0)
+        return;
+    usable = (uint64_t)disk.f_blocks * disk.f_frsize / 10 * 9;
+    for (size_t kind = 0; kind < AUDIT_KINDS; kind++)
+        total += files->of[kind].max_bytes * audit_kinds[kind].files;
+    if (usable == 0 || usable >= total)
+        return;
+    log_warn("the audit log's disk is too small for --audit-log-size, so the "
+             "log keeps fewer lines; lower that size, or use a larger disk",
+             LOG_STR("path", files->dir));
+    for (size_t kind = 0; kind < AUDIT_KINDS; kind++)
+        files->of[kind].max_bytes = usable / 128 * audit_kinds[kind].parts;
+}
+
 void audit_files_start(struct audit_files *files)
 {
     /* A log without these files is new or from 0.4.0, and has no line about earlier removals. */
@@ -309,6 +331,7 @@ void audit_files_start(struct audit_files *files)
 
     /* After a failure, the first line reports the error. */
     (void)file_make_dirs(files->dir, NULL);
+    fit_files_to_disk(files);
     for (Chorad__AuditKind kind = 0; kind < AUDIT_KINDS; kind++) {
         check_previous_run(files, kind, written_ms);
         append_audit_event(files, kind, event_record(files, "start"));

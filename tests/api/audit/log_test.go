@@ -275,7 +275,9 @@ func TestPutsYieldOnAFullDisk(t *testing.T) {
 		t.Skip("the test needs a mount namespace")
 	}
 	s := harness.Start(t, harness.Options{Args: []string{"--audit-log", dir},
-		Wrap: []string{"unshare", "-m", "sh", "-c", `mount -t tmpfs -o size=300k none "$0" && exec "$@"`, dir}})
+		Wrap: []string{"unshare", "-m", "sh", "-c",
+			`mount -t tmpfs -o size=4m none "$0" && head -c 3700k /dev/zero >"$0/other" && exec "$@"`, dir}})
+	s.AwaitLog(t, "too small for --audit-log-size")
 	client := connect(t, s)
 	check := harness.MustCall(t)
 	check(client.Put(ctx(t), "/setting", ""))
