@@ -108,6 +108,11 @@ static int read_history_words(struct history_search *c,
             history_join_since(options->since, &args, &n_args, now_ms);
 
         err = history_parse_since(since, now_ms, &c->query.since, msg);
+        if (n_args == 1 && history_key_continues_since(since, args[0]))
+            err = err_set(msg, ERR_INVALID,
+                          "cannot use the word %s; write a time such as 17:00, "
+                          "17:00+01:00 or \"yesterday 17:00\"",
+                          args[0]);
         free(since);
     }
     if (err < 0)
@@ -118,12 +123,6 @@ static int read_history_words(struct history_search *c,
                        "quote a key or a time that has blanks",
                        n_args);
     options->key = n_args > 0 ? args[0] : NULL;
-    if (n_args > 0 && options->since != NULL &&
-        history_key_continues_since(options->since, args[0]))
-        return err_set(msg, ERR_INVALID,
-                       "--since cannot use the word %s; write a time such as "
-                       "17:00, 17:00+01:00 or \"yesterday 17:00\"",
-                       args[0]);
     return 0;
 }
 

@@ -105,9 +105,11 @@ int history_parse_since(const char *text, uint64_t now_ms, uint64_t *since_ms,
 
 bool history_key_continues_since(const char *since, const char *key)
 {
-    return starts_with_time_of_day(since) &&
-           fnmatch("@([ap]m|[AP]M|today|yesterday|+([A-Z])T)", key,
-                   FNM_EXTMATCH) == 0;
+    static const char words[] = "@([ap]m|today|yesterday|GMT|BST|[CEW]E?(S)T|"
+                                "MSK|[IJK]ST|[ECMP][SD]T|AE[SD]T)";
+
+    return fnmatch("*[0-9]:[0-9][0-9]", since, 0) == 0 &&
+           fnmatch(words, key, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
 }
 
 /* Returns the value followed by the words, if that is a time, or else NULL. */

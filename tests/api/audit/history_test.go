@@ -174,7 +174,7 @@ func TestMistakes(t *testing.T) {
 		"is empty":             {""},
 		"at most 1000":         {"/a", "--limit", "1001"},
 		"--since":              {"--since", "last christmas"},
-		"the word CET":         {"--since", "00:00", "CET"},
+		"the word CET":         {"--since", "yesterday", "10:00", "CET"},
 		"takes one key":        {"/a", "/b", "--since", "1h"},
 	} {
 		harness.Run(t, harness.Chorad(t), append([]string{"history"}, args...)...).Expect(t, 128, pattern)
