@@ -184,8 +184,10 @@ func TestAuthorsAfterCompaction(t *testing.T) {
 // The rows appear before the search ends. Heartbeats hide neither older changes nor their authors.
 func TestAuthorsBehindHeartbeats(t *testing.T) {
 	m := startAudited(t)
+	// The first search would already return rare changes, so these have a lease.
+	lease := m.call("/v3/lease/grant", object{"TTL": "600"})["ID"]
 	for i := range 20 {
-		m.change("put", fmt.Sprint("/who/old", i))
+		m.call("/v3/kv/put", object{"key": encode(fmt.Sprint("/who/old", i)), "lease": lease})
 	}
 	for range 1010 {
 		m.change("put", "/who/health")
