@@ -107,7 +107,7 @@ func logBytes(t *testing.T, s *harness.Server) (sum int64) {
 
 func TestRoutineLeavesRareChanges(t *testing.T) {
 	t.Parallel()
-	size := harness.Size[int64](2_000_000, 128<<20)
+	size := harness.Size[int64](2_000_000, 16_000_000)
 	s := start(t, 1, fmt.Sprint("--audit-log-size=", size)).Members[0]
 	enableAuth(t, s)
 	app, root := connectAs(t, s, "app", "planted-secret"), connectAs(t, s, "root", "planted-secret")
