@@ -142,6 +142,8 @@ void audit_keys_add_request(struct audit_keys *keys,
 void audit_keys_finish(const struct audit_keys *keys,
                        Chorad__AuditRecord *record);
 
+/* Returns whether the record of a write has any key that was not only put. */
+bool audit_has_deleted_key(const Chorad__AuditRecord *record);
 /* Returns whether two keys or ranges have a key in common. */
 bool audit_keys_overlap(const Chorad__AuditKey *a, const Chorad__AuditKey *b);
 /* Returns the name of an operation in a line, such as "delete". */

@@ -66,7 +66,6 @@ void history_put_notes(struct buf *out, const struct history_report *report);
 /* ---- undo_choice.c ---- */
 
 bool history_has_method(const Chorad__AuditRecord *record, const char *method);
-bool history_has_deleted_key(const Chorad__AuditRecord *record);
 bool history_is_revertible(const Chorad__AuditRecord *record);
 bool history_looks_like_unlock(const struct history_report *report,
                                const Chorad__AuditRecord *record);

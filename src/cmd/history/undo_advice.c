@@ -35,8 +35,7 @@ static struct bytes undo_prefix_of(const struct history_report *report,
  * undo of its puts would delete. */
 static bool needs_preview(const Chorad__AuditRecord *record)
 {
-    return !history_has_deleted_key(record) &&
-           !history_has_method(record, "Put");
+    return !audit_has_deleted_key(record) && !history_has_method(record, "Put");
 }
 
 void history_put_undo_command(struct buf *out,
@@ -50,7 +49,7 @@ void history_put_undo_command(struct buf *out,
     quote_shell_word(out, undo_prefix_of(report, record));
     buf_printf(out, " --to-revision %" PRId64 " --until-revision %" PRId64,
                record->revision - 1, record->revision);
-    if (history_has_deleted_key(record) &&
+    if (audit_has_deleted_key(record) &&
         !history_has_method(record, "DeleteRange"))
         buf_printf(out, " --only-deletes");
     if (!needs_preview(record))

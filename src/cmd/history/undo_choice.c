@@ -54,14 +54,6 @@ bool history_is_revertible(const Chorad__AuditRecord *record)
            !history_has_method(record, "Resign");
 }
 
-bool history_has_deleted_key(const Chorad__AuditRecord *record)
-{
-    for (size_t i = 0; i < record->n_keys; i++)
-        if (record->keys[i]->op != AUDIT_OP_PUT)
-            return true;
-    return false;
-}
-
 static bool is_deleted_again(const Chorad__AuditResponse *found, size_t at,
                              const Chorad__AuditKey *key)
 {
@@ -158,7 +150,7 @@ static const Chorad__AuditRecord *previous_revision(
 static bool is_single_put(const Chorad__AuditRecord *record)
 {
     return record != NULL && record->n_keys == 1 &&
-           !history_has_deleted_key(record);
+           !audit_has_deleted_key(record);
 }
 
 /* Reverting a put that has created the key would delete the key. A record without a version is

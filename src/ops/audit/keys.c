@@ -47,6 +47,14 @@ bool audit_key_matches(const Chorad__AuditKey *key,
     return query->key.len == 0 || audit_keys_overlap(key, &asked);
 }
 
+bool audit_has_deleted_key(const Chorad__AuditRecord *record)
+{
+    for (size_t i = 0; i < record->n_keys; i++)
+        if (record->keys[i]->op != AUDIT_OP_PUT)
+            return true;
+    return false;
+}
+
 /* ---- collecting ---- */
 
 static Chorad__AuditKey *new_key_item(struct audit_keys *keys,

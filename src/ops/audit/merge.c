@@ -100,11 +100,8 @@ static bool has_only_ranges(const Chorad__AuditRecord *record)
 static bool is_beyond_stored(const struct audit_merger *m,
                              const Chorad__AuditRecord *record)
 {
-    size_t kind = AUDIT_PUTS;
+    size_t kind = audit_has_deleted_key(record) ? AUDIT_DELETES : AUDIT_PUTS;
 
-    for (size_t i = 0; i < record->n_keys; i++)
-        if (record->keys[i]->op != AUDIT_OP_PUT)
-            kind = AUDIT_DELETES;
     return kind < m->stored->n_coverage &&
            record->revision <= m->stored->coverage[kind]->omitted_revision;
 }
