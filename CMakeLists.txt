@@ -202,7 +202,7 @@ chorad_module(server server_tls server_image discovery DIR run)
 chorad_group(cmd)
 # A command's folder has its flags, its help and its code. cli has what all commands use, and
 # dispatch the list of commands.
-chorad_module(cli config server_image client snapshot json managed
+chorad_module(cli config server_image discovery client snapshot json managed
   HEADERS cmd/cli.h cmd/flags.h cmd/common_flags.h cmd/backup_flags.h cmd/connection.h
     cmd/image.h cmd/member_defaults.h cmd/member_settings.h)
 chorad_module(offline cli config auth mvcc alarm cluster wal continuity import

@@ -20,16 +20,32 @@ struct member_access {
 struct connection_options {
     const char *dir; /* of OWN_MEMBER_FLAG, or NULL */
     struct flag_text endpoints;
+    struct flag_text discovery_srv;
+    struct flag_text discovery_srv_name;
     struct flag_text cacert;
     struct flag_text cert;
     struct flag_text key;
+    bool insecure_transport;
     bool insecure_skip_tls_verify;
     struct flag_text user;
     struct flag_text password;
     const char *dial_timeout;
     const char *command_timeout;
+    /* member_defaults_take_connection sets these two. `member` may be NULL. */
+    const struct member_settings *member;
     struct member_access member_access;
 };
+
+/* Returns the flag that selects the cluster. Its origin is FLAG_FROM_DEFAULT if neither
+ * --endpoints nor --discovery-srv is set. */
+static inline struct flag_text tool_target(
+    const struct connection_options *options)
+{
+    return options->discovery_srv.origin > options->endpoints.origin &&
+                   options->discovery_srv.text[0] != '\0'
+               ? options->discovery_srv
+               : options->endpoints;
+}
 
 /* etcdctl's flags, each with its ETCDCTL_ variable. */
 extern const struct flag connection_flags[];
@@ -44,27 +60,46 @@ extern const struct flag own_member_flag[];
 struct tool_connection {
     struct client_config config;
     int64_t timeout_ns; /* of one request */
-    struct arena arena; /* owns the strings of `config` */
+    /* If the endpoint is the member of this managed host: its cluster directory. Else NULL. */
+    const char *host_dir;
+    /* If the endpoint is the command's own member: where else to run the command. Else NULL. */
+    const char *other_place;
+    struct arena arena; /* owns the strings */
 };
 
-/* Connects to no cluster yet. Prompts on the terminal for a missing password.
- * Close it even after an error, which is always a usage error. */
+/* Connects to no cluster yet, but may query DNS. Prompts on the terminal for a missing password.
+ * Close it even after an error. ERR_INVALID is a usage error. */
 int tool_connection_init(struct tool_connection *connection,
                          const struct connection_options *options,
                          struct errmsg *msg);
-/* The same for a command with OWN_MEMBER_FLAG. It uses a managed member's admin certificate
- * with --dir. If neither flags nor a member's settings have given an endpoint or TLS files, it
- * tries that of /etc/chorad at the default endpoint. Prints an error, and returns an `enum exit_code`. */
+/* Replaces the endpoints with a list that is separated by commas. */
+int tool_connection_set_endpoints(struct tool_connection *connection,
+                                  const char *list, struct errmsg *msg);
+void tool_connection_close(struct tool_connection *connection);
+
+/* connection_srv.c: appends the client URLs of the SRV records to `list`, each after a comma. */
+int tool_discover_endpoints(const struct connection_options *options,
+                            struct buf *list, struct errmsg *msg);
+
+/* ---- connection_host.c ---- */
+
+/* tool_connection_init for a command with OWN_MEMBER_FLAG. On a managed host, it uses the admin
+ * certificate unless the flags name another cluster, and the endpoint of tool_serving_host.
+ * Prints an error, and returns an `enum exit_code`. */
 int tool_connection_find(struct tool_connection *connection,
                          const struct connection_options *options);
-/* The same, but uses this host's admin certificate even if its member does not respond, unless
- * the host's settings do not name the cluster directory and another server is running. */
+/* The same for the doctor, which examines this host's member even if it does not serve, or if
+ * another server has the default endpoint. */
 int tool_connection_find_host(struct tool_connection *connection,
-                              const struct connection_options *options,
-                              const struct member_settings *member);
-/* Explains --dir if the command has failed without credentials on a managed host. */
+                              const struct connection_options *options);
+/* After a failure, explains what to do if the command's own member is stopped, or if the command
+ * has used no credentials on a managed host. */
 void tool_connection_advise(const struct tool_connection *connection, int code);
-void tool_connection_close(struct tool_connection *connection);
+
+/* serving_host.c: returns `own_url`, the client URL of the managed member whose cluster directory
+ * is `dir`. If that member is not a voter with a leader but a recorded peer is, it returns the
+ * peer's URL instead, and prints that on stderr. The caller frees the result. */
+char *tool_serving_host(const char *dir, const char *own_url);
 
 /* Reads a line from the terminal without showing it. Returns "" if that fails. */
 const char *tool_ask_password(const char *prompt, struct arena *arena);

@@ -139,6 +139,47 @@ func (z *zone) describe(cluster *harness.Cluster, service string) {
 	}
 }
 
+func (z *zone) describeForClients(s *harness.Server, service string) {
+	parsed, _ := url.Parse(s.ClientURL)
+	port, _ := strconv.Atoi(parsed.Port())
+	z.srv["_"+service+"._tcp.chora.test"] = []dnsmessage.SRVResource{{
+		Port: uint16(port), Target: dnsmessage.MustNewName("m1.chora.test.")}}
+}
+
+// commandsFindBySRV checks that a command changes the cluster that etcdctl uses, or none.
+func commandsFindBySRV(t *testing.T, s *harness.Server) {
+	if !harness.IsChorad(harness.Chorad(t)) {
+		return
+	}
+	harness.Must(t, s.Run())
+	const domain, name = "ETCDCTL_DISCOVERY_SRV=chora.test", "ETCDCTL_DISCOVERY_SRV_NAME=prod"
+	address := strings.TrimPrefix(s.ClientURL, "http://")
+	for i, c := range []struct {
+		env, flags string
+		code       int
+		text       string
+	}{
+		{domain + " " + name, "", 0, ""},
+		{"ETCDCTL_ENDPOINTS=127.0.0.1:1", "--discovery-srv chora.test --discovery-srv-name prod", 0, ""},
+		{domain, "--discovery-srv= --endpoints " + address, 0, ""},
+		{domain, "", 1, "cannot find the cluster in DNS"},
+		{domain + " " + name, "--endpoints " + address, 128, "may name different clusters"},
+		{domain + " " + name + " ETCDCTL_ENDPOINTS=" + address, "", 128, "may name different clusters"},
+		{domain + " " + name + " ETCDCTL_INSECURE_DISCOVERY=false", "", 128, "ETCDCTL_INSECURE_DISCOVERY"},
+		{"ETCDCTL_AUTH_JWT_TOKEN=token", "--endpoints " + address, 128, "ETCDCTL_AUTH_JWT_TOKEN"},
+		{"ETCDCTL_INSECURE_TRANSPORT=false", "--command-timeout 1s --endpoints " + address, 1, ""},
+		{"ETCDCTL_ENDPOINT=" + address, "--command-timeout 1s", 1, "name is ETCDCTL_ENDPOINTS"},
+	} {
+		prefix := fmt.Sprintf("case%d", i)
+		r := harness.Command(t, 2*harness.Patience(), "", strings.Fields(c.env+" ETCDCTL_COMMAND_TIMEOUT=30s"),
+			harness.Chorad(t), strings.Fields("space limit /"+prefix+"/ 1MiB "+c.flags)...)
+		isSet := strings.Contains(s.Etcdctl("role", "list").Expect(t, 0, ""), prefix)
+		if r.Code != c.code || !strings.Contains(r.Stderr, c.text) || isSet != (c.code == 0) {
+			t.Errorf("%s %s: exit code %d, limit set: %v\n%s", c.env, c.flags, r.Code, isSet, r.Stderr)
+		}
+	}
+}
+
 func foundBySRV(t *testing.T) {
 	z := startZone(t)
 	chorad, etcd := harness.Chorad(t), harness.Tool(t, "etcd")
@@ -149,7 +190,10 @@ func foundBySRV(t *testing.T) {
 	for service, cluster := range clusters {
 		z.describe(cluster, service)
 	}
+	listed := harness.New(t, harness.Options{})
+	z.describeForClients(listed, "etcd-client-prod")
 	go z.serve()
+	t.Run("commands", func(t *testing.T) { commandsFindBySRV(t, listed) })
 	for service, cluster := range clusters {
 		t.Run(service, func(t *testing.T) {
 			if err := cluster.Run(); err != nil {

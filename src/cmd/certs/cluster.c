@@ -16,14 +16,17 @@ static int open_own_member(struct certs_cluster *cluster, const char *dir,
     struct managed_admin_config config = {.dir = dir,
                                           .timeout_ns = CALL_TIMEOUT_NS};
     struct managed_host host;
+    char *own_url;
     char *url;
     int err = managed_host_read(dir, &host, msg);
 
     if (err < 0)
         return err;
-    config.endpoints = url = managed_url(host.address, host.port);
+    own_url = managed_url(host.address, host.port);
+    config.endpoints = url = tool_serving_host(dir, own_url);
     err = managed_admin_open(&config, &cluster->admin, msg);
     free(url);
+    free(own_url);
     return err;
 }
 
@@ -33,7 +36,7 @@ static bool names_cluster_of(const struct connection_options *options,
 {
     struct buf trusted = {0};
     bool is_same =
-        options->endpoints.origin != FLAG_FROM_DEFAULT &&
+        tool_target(options).origin != FLAG_FROM_DEFAULT &&
         options->cacert.text != NULL &&
         file_read(options->cacert.text, PKI_FILE_MAX_BYTES, &trusted, NULL) ==
             0 &&
@@ -41,7 +44,7 @@ static bool names_cluster_of(const struct connection_options *options,
 
     buf_close(&trusted);
     return is_same || options->member_access.endpoint != NULL ||
-           flag_is_given(options->endpoints);
+           flag_is_given(tool_target(options));
 }
 
 static int open_endpoints(struct certs_cluster *cluster,

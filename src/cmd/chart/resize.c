@@ -201,7 +201,7 @@ static int resize_run(const struct invocation *call)
         err = tolerate_unread_members(&retry, &r,
                                       connection->member_access.endpoint != NULL
                                           ? connection->member_access.endpoint
-                                          : connection->endpoints.text);
+                                          : tool_target(connection).text);
     for (size_t n = 0; n < NUMBERS_MAX; n++)
         free(r.urls[n]);
     if (err == ERR_INVALID)

@@ -1,14 +1,9 @@
-/* Validates etcdctl's connection flags, and finds a managed host's admin certificate. */
+/* Validates etcdctl's connection flags and variables, and makes a client's settings of them. */
 #include "cmd/connection.h"
 
-#include "chorad/base/file.h"
 #include "chorad/base/trim.h"
 #include "chorad/base/units.h"
-#include "chorad/managed.h"
-#include "cmd/member_settings.h"
-#include "rpc_maintenance.pb-c.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -17,27 +12,27 @@
 #define KEEPALIVE_TIMEOUT_NS ((int64_t)(20 * NS_PER_S))
 #define RESPONSE_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
-static int split_endpoints(struct tool_connection *connection, const char *text,
-                           struct errmsg *msg)
+int tool_connection_set_endpoints(struct tool_connection *connection,
+                                  const char *list, struct errmsg *msg)
 {
     static const char separators[] = ", \t\r\n";
-    const char **list =
-        arena_alloc(&connection->arena, ENDPOINTS_MAX * sizeof(*list));
+    const char **items =
+        arena_alloc(&connection->arena, ENDPOINTS_MAX * sizeof(*items));
     size_t count = 0;
     char *rest;
 
-    for (const char *endpoint = strtok_r(arena_strdup(&connection->arena, text),
+    for (const char *endpoint = strtok_r(arena_strdup(&connection->arena, list),
                                          separators, &rest);
          endpoint != NULL; endpoint = strtok_r(NULL, separators, &rest)) {
         if (count == ENDPOINTS_MAX)
             return err_set(msg, ERR_INVALID,
                            "--endpoints lists more than %d endpoints",
                            ENDPOINTS_MAX);
-        list[count++] = endpoint;
+        items[count++] = endpoint;
     }
     if (count == 0)
         return err_set(msg, ERR_INVALID, "--endpoints lists no endpoint");
-    connection->config.endpoints = list;
+    connection->config.endpoints = items;
     connection->config.n_endpoints = count;
     return 0;
 }
@@ -77,6 +72,46 @@ static int read_user(struct tool_connection *connection,
     return 0;
 }
 
+static bool has_etcdctl_variable(const char *name)
+{
+    const char *value = getenv(name);
+
+    return value != NULL && value[0] != '\0';
+}
+
+/* etcdctl prefers the SRV records even to --endpoints, which the user may not expect. Either
+ * choice could change the wrong cluster. --dir overrides the variables of both. */
+static int read_endpoint_flags(struct tool_connection *connection,
+                               const struct connection_options *options,
+                               const char *endpoints, struct errmsg *msg)
+{
+    struct flag_text domain = options->discovery_srv;
+    struct buf list = {0};
+    int err;
+
+    if (options->dir == NULL && has_etcdctl_variable("ETCDCTL_ENDPOINT") &&
+        tool_target(options).origin == FLAG_FROM_DEFAULT)
+        (void)fputs("Warning: ETCDCTL_ENDPOINT is ignored; the variable's name "
+                    "is ETCDCTL_ENDPOINTS.\n",
+                    stderr);
+    if (options->dir != NULL || domain.text == NULL || domain.text[0] == '\0')
+        return tool_connection_set_endpoints(connection, endpoints, msg);
+    if (options->endpoints.origin >= domain.origin)
+        return err_set(
+            msg, ERR_INVALID,
+            "both %s and %s are set, and they may name different clusters; "
+            "remove one of them",
+            flag_is_given(domain) ? "--discovery-srv" : "ETCDCTL_DISCOVERY_SRV",
+            flag_is_given(options->endpoints) ? "--endpoints"
+                                              : "ETCDCTL_ENDPOINTS");
+    err = tool_discover_endpoints(options, &list, msg);
+    buf_append(&list, "", 1);
+    if (err == 0)
+        err = tool_connection_set_endpoints(connection, (char *)list.data, msg);
+    buf_close(&list);
+    return err;
+}
+
 int tool_connection_init(struct tool_connection *connection,
                          const struct connection_options *options,
                          struct errmsg *msg)
@@ -93,9 +128,15 @@ int tool_connection_init(struct tool_connection *connection,
                    .cert_file = to.cert,
                    .key_file = to.key,
                    .skip_verify = options->insecure_skip_tls_verify,
+                   .tls = !options->insecure_transport,
                    .keepalive_timeout_ns = KEEPALIVE_TIMEOUT_NS,
                    .max_response_bytes = RESPONSE_BYTES_MAX}};
-    err = split_endpoints(connection, to.endpoint, msg);
+    /* With a token, etcdctl ignores --user, so the command would act as another user. */
+    if (has_etcdctl_variable("ETCDCTL_AUTH_JWT_TOKEN"))
+        return err_set(msg, ERR_INVALID,
+                       "ETCDCTL_AUTH_JWT_TOKEN is not supported; unset it, and "
+                       "log in with --user or a certificate");
+    err = read_endpoint_flags(connection, options, to.endpoint, msg);
     if (err == 0)
         err = flags_read_duration("--dial-timeout", options->dial_timeout, 1,
                                   &connection->config.connect_timeout_ns, msg);
@@ -105,152 +146,6 @@ int tool_connection_init(struct tool_connection *connection,
     if (err == 0 && options->user.text != NULL && options->user.text[0] != '\0')
         err = read_user(connection, options, msg);
     return err;
-}
-
-/* ---- the member on this host ---- */
-
-static void use_admin_files(struct tool_connection *connection, const char *dir,
-                            struct client_config *config)
-{
-    config->ca_file =
-        arena_take_string(&connection->arena, mem_printf("%s/ca.pem", dir));
-    config->cert_file =
-        arena_take_string(&connection->arena, mem_printf("%s/admin.pem", dir));
-    config->key_file =
-        arena_take_string(&connection->arena, mem_printf("%s/admin.key", dir));
-    config->skip_verify = false;
-}
-
-/* Uses this host's admin certificate if a TLS connection to the default
- * endpoint works with it. The address is not taken from the cluster directory,
- * so a stale directory cannot redirect the command to another server. */
-static void try_admin_files(struct tool_connection *connection)
-{
-    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-    const struct client_call call = {
-        .method = "/etcdserverpb.Maintenance/Status",
-        .request = &request.base,
-        .response_type = &etcdserverpb__status_response__descriptor,
-        .timeout_ns = connection->timeout_ns,
-        .arena = &connection->arena};
-    const char *url = "https://" TOOL_DEFAULT_ENDPOINT;
-    struct client_config config = {
-        .endpoints = &url, .n_endpoints = 1, .no_retry = true};
-    ProtobufCMessage *response;
-    struct client *client;
-
-    use_admin_files(connection, MANAGED_DEFAULT_DIR, &config);
-    if (client_open(&config, &client, NULL) < 0)
-        return;
-    /* ERR_BUSY: the connection or the handshake has failed. */
-    if (client_call(client, &call, &response, NULL) != ERR_BUSY) {
-        use_admin_files(connection, MANAGED_DEFAULT_DIR, &connection->config);
-        (void)split_endpoints(connection, url, NULL);
-    }
-    client_close(client);
-}
-
-static int use_member_in(struct tool_connection *connection, const char *root,
-                         struct errmsg *msg)
-{
-    const char *dir =
-        arena_take_string(&connection->arena, mem_printf("%s/cluster", root));
-    struct client_config *config = &connection->config;
-    struct managed_host host;
-    int err = managed_host_read(dir, &host, msg);
-
-    use_admin_files(connection, dir, config);
-    if (err == 0 && access(config->key_file, R_OK) != 0)
-        err = err_errno(msg, errno, "%s", config->key_file);
-    if (err < 0)
-        return err_wrap(msg, err, "cannot read the member's credentials; %s",
-                        err == ERR_NOTFOUND ? "check --dir"
-                                            : "run this as root");
-    return split_endpoints(
-        connection,
-        arena_take_string(&connection->arena,
-                          managed_url(host.address, host.port)),
-        msg);
-}
-
-/* A managed host whose settings are lost or invalid still has its cluster directory. */
-static bool may_use_host(const struct tool_connection *connection,
-                         const struct connection_options *options)
-{
-    return options->endpoints.origin == FLAG_FROM_DEFAULT &&
-           options->member_access.endpoint == NULL &&
-           !client_config_has_tls(&connection->config) &&
-           file_exists(MANAGED_DEFAULT_DIR);
-}
-
-int tool_connection_find(struct tool_connection *connection,
-                         const struct connection_options *options)
-{
-    struct errmsg msg = {""};
-
-    if (tool_connection_init(connection, options, &msg) < 0)
-        return tool_misuse(msg.text);
-    if (options->dir == NULL) {
-        if (may_use_host(connection, options))
-            try_admin_files(connection);
-        return EXIT_OK;
-    }
-    if (flag_is_given(options->endpoints) || flag_is_given(options->cacert) ||
-        flag_is_given(options->cert) || flag_is_given(options->key))
-        return tool_misuse("--dir selects the endpoint and the certificates; "
-                           "omit it, or omit those flags");
-    return use_member_in(connection, options->dir, &msg) < 0 ? tool_fail(&msg)
-                                                             : EXIT_OK;
-}
-
-static bool settings_name_cluster_dir(const struct member_settings *member)
-{
-    return member != NULL &&
-           env_list_get(&member->file_variables, "ETCD_CLUSTER_DIR") != NULL;
-}
-
-bool tool_default_port_is_open(void)
-{
-    int fd;
-
-    if (managed_dial("127.0.0.1", TOOL_DEFAULT_PORT, &fd, NULL) < 0)
-        return false;
-    (void)close(fd);
-    return true;
-}
-
-/* A cluster directory that the settings do not name may be a leftover beside another server. */
-int tool_connection_find_host(struct tool_connection *connection,
-                              const struct connection_options *options,
-                              const struct member_settings *member)
-{
-    int code = tool_connection_find(connection, options);
-    struct managed_host host;
-    char *url;
-
-    if (code != EXIT_OK || !may_use_host(connection, options) ||
-        (!settings_name_cluster_dir(member) && tool_default_port_is_open()) ||
-        access(MANAGED_DEFAULT_DIR "/admin.key", R_OK) != 0)
-        return code;
-    url = managed_host_read(MANAGED_DEFAULT_DIR, &host, NULL) == 0
-              ? managed_url(host.address, host.port)
-              : mem_strdup("https://" TOOL_DEFAULT_ENDPOINT);
-    use_admin_files(connection, MANAGED_DEFAULT_DIR, &connection->config);
-    (void)split_endpoints(connection,
-                          arena_take_string(&connection->arena, url), NULL);
-    return EXIT_OK;
-}
-
-void tool_connection_advise(const struct tool_connection *connection, int code)
-{
-    if (code == EXIT_FAILED && connection->config.n_endpoints > 0 &&
-        !client_config_has_tls(&connection->config) &&
-        file_exists(MANAGED_DEFAULT_DIR))
-        (void)fputs("No certificate was used. For this host's managed member, "
-                    "check that it is running, and run this as root with "
-                    "--dir /etc/chorad. With --endpoints, also pass --cacert, "
-                    "--cert and --key.\n",
-                    stderr);
 }
 
 void tool_connection_close(struct tool_connection *connection)

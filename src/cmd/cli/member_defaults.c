@@ -175,8 +175,9 @@ void member_defaults_take_connection(struct member_defaults *defaults,
     const struct url *plain =
         find_tcp_url(&defaults->member->config.listen_client_urls, URL_HTTP);
 
+    options->member = defaults->member;
     if (member_settings_check(defaults->member, NULL) < 0 ||
-        options->endpoints.origin != FLAG_FROM_DEFAULT ||
+        tool_target(options).origin != FLAG_FROM_DEFAULT ||
         options->dir != NULL || is_given(options->cacert.text) ||
         is_given(options->cert.text) || is_given(options->key.text) ||
         options->insecure_skip_tls_verify || keeps_default_endpoint(defaults))

@@ -74,22 +74,20 @@ static int explain_failure(const struct tool_connection *connection,
 
 /* If no member can be examined but that of this host is stopped, that is the diagnosis. */
 static int examine_cluster(const struct doctor_options *options,
-                           const struct member_settings *member,
                            struct tool_connection *connection,
                            struct doctor_cluster *cluster)
 {
     struct errmsg msg = {""};
-    int code =
-        tool_connection_find_host(connection, &options->connection, member);
+    int code = tool_connection_find_host(connection, &options->connection);
     const char *dir = code == EXIT_OK ? doctor_host_dir(connection) : NULL;
-    bool is_pinned = flag_is_given(options->connection.endpoints);
+    bool is_pinned = flag_is_given(tool_target(&options->connection));
     const char *others = "";
     int err;
 
     if (code != EXIT_OK)
         return code;
-    if (dir != NULL && !is_pinned)
-        others = doctor_other_hosts(connection, dir);
+    if (connection->host_dir != NULL)
+        others = doctor_other_hosts(connection, connection->host_dir);
     err = doctor_collect_cluster(connection, options->metrics_urls, others,
                                  cluster, &msg);
     if (err == ERR_CLUSTER_ID_MISMATCH) {
@@ -132,7 +130,7 @@ static int doctor_run(const struct invocation *call)
     cluster->in_container = runs_in_container(call->member);
     code = options->dirs.data_dir != NULL || options->dirs.wal_dir != NULL
                ? examine_directory(options, cluster)
-               : examine_cluster(options, call->member, &connection, cluster);
+               : examine_cluster(options, &connection, cluster);
     tool_connection_advise(&connection, code);
     tool_connection_close(&connection);
     free(cluster);

@@ -147,9 +147,13 @@ static void put_connection_flags(struct buf *out,
         quote_shell_word(out, bytes_of_string(options->dir));
     }
     put_connection_flag(out, "endpoints", options->endpoints);
+    put_connection_flag(out, "discovery-srv", options->discovery_srv);
+    put_connection_flag(out, "discovery-srv-name", options->discovery_srv_name);
     put_connection_flag(out, "cacert", options->cacert);
     put_connection_flag(out, "cert", options->cert);
     put_connection_flag(out, "key", options->key);
+    if (!options->insecure_transport)
+        buf_printf(out, " --insecure-transport=false");
     if (options->insecure_skip_tls_verify)
         buf_printf(out, " --insecure-skip-tls-verify");
     if (user != NULL && (strchr(user, ':') == NULL || is_host_identity(user)))

@@ -54,8 +54,7 @@ int admin_read_trust(struct admin *admin, struct credentials_trust *out,
 static bool would_expose_password(const struct client_config *config,
                                   const char *url)
 {
-    bool uses_tls = config->ca_file != NULL || config->cert_file != NULL ||
-                    config->skip_verify ||
+    bool uses_tls = client_config_has_tls(config) ||
                     (config->n_endpoints > 0 &&
                      strstr(config->endpoints[0], "https://") != NULL);
 
