@@ -261,7 +261,7 @@ void tool_connection_advise(const struct tool_connection *connection, int code)
     else if (connection->other_place != NULL &&
              endpoint_is_closed(connection->config.endpoints[0]))
         (void)fprintf(stderr,
-                      "No member listens at %s. Run the command %s, or pass a "
-                      "running member in --endpoints.\n",
+                      "No member listens at %s. Start it, run the command %s, "
+                      "or pass a running member in --endpoints.\n",
                       connection->config.endpoints[0], connection->other_place);
 }

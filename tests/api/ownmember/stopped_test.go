@@ -34,7 +34,7 @@ func TestCommandsWhileTheMemberIsDown(t *testing.T) {
 		"remove":           viaPeer + `.*certificates are revoked.*status 0`,
 		"other endpoint":   `^Error: .*status 1`,
 		"other server":     `status 0`,
-		"no other member":  `Run the command on another member's host.*status 1`,
+		"no other member":  `run the command on another member's host.*status 1`,
 	} {
 		if !regexp.MustCompile(`(?s)` + want).MatchString(steps[name]) {
 			t.Errorf("%s: want %q, got:\n%s", name, want, steps[name])
