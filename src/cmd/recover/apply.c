@@ -125,9 +125,12 @@ static int confirm_plan(const struct apply_options *options,
         (void)puts("Dry run: nothing was changed. To recover, repeat the "
                    "command with --confirm.");
     if (err == 0 && file_exists(pending.text))
-        (void)printf("Recovery is confirmed. Start this member with its usual "
-                     "settings to carry it out.\nTo cancel before that, delete "
-                     "%s.\n",
+        (void)printf("Recovery is confirmed%s. Start this member with its "
+                     "usual settings to carry it out.\nTo cancel before that, "
+                     "delete %s.\n",
+                     options->confirm ? ""
+                                      : " by an earlier run, whose plan may "
+                                        "differ from the one above",
                      pending.text);
     return err;
 }
