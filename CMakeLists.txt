@@ -210,7 +210,7 @@ chorad_module(offline cli config auth mvcc alarm cluster wal continuity import
 chorad_module(restore_new_member offline DIR restore/new_member HEADERS cmd/restore.h)
 chorad_module(cmd_hashkv offline DIR hashkv HEADERS cmd/hashkv.h)
 chorad_module(cmd_defrag offline DIR defrag HEADERS cmd/defrag.h)
-chorad_module(cmd_export offline DIR export HEADERS cmd/export.h)
+chorad_module(cmd_export offline space DIR export HEADERS cmd/export.h)
 chorad_module(cmd_certs cli managed DIR certs HEADERS cmd/certs.h)
 chorad_module(cmd_check offline lease auth DIR check HEADERS cmd/check.h)
 chorad_module(cmd_snapshot cmd_check restore_new_member replay

@@ -2,6 +2,7 @@
  * member's Raft log as a new WAL. */
 #include "cmd/export.h"
 #include "cmd/offline.h"
+#include "internal.h"
 
 #include "chorad/base/file.h"
 #include "chorad/cluster.h"
@@ -275,6 +276,8 @@ static int export_run(const struct invocation *call)
                        &(struct wal_options){.tail_only = true}, &e.log, &msg);
     if (err == 0)
         err = export_all(&e);
+    if (err == 0)
+        export_warn_of_rules(e.place.store);
     if (err == 0)
         (void)printf("exported member %" PRIx64 " of cluster %" PRIx64
                      ": start etcd 3.7 with --data-dir %s\n",
