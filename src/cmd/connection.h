@@ -25,7 +25,6 @@ struct connection_options {
     struct flag_text cacert;
     struct flag_text cert;
     struct flag_text key;
-    bool insecure_transport;
     bool insecure_skip_tls_verify;
     struct flag_text user;
     struct flag_text password;
@@ -76,6 +75,9 @@ int tool_connection_init(struct tool_connection *connection,
 int tool_connection_set_endpoints(struct tool_connection *connection,
                                   const char *list, struct errmsg *msg);
 void tool_connection_close(struct tool_connection *connection);
+
+/* Returns whether a variable of etcdctl, whose default is true, has any other value. */
+bool tool_variable_is_off(const char *name);
 
 /* connection_srv.c: appends the client URLs of the SRV records to `list`, each after a comma. */
 int tool_discover_endpoints(const struct connection_options *options,

@@ -79,6 +79,16 @@ static bool has_etcdctl_variable(const char *name)
     return value != NULL && value[0] != '\0';
 }
 
+bool tool_variable_is_off(const char *name)
+{
+    static const struct flag row = {"", FLAG_ALONE(bool), .help = ""};
+    const struct flag_text value = {getenv(name), FLAG_FROM_VARIABLE};
+    bool is_on;
+
+    return has_etcdctl_variable(name) &&
+           !(flag_store(&row, &is_on, value) && is_on);
+}
+
 /* etcdctl prefers the SRV records even to --endpoints, which the user may not expect. Either
  * choice could change the wrong cluster. --dir overrides the variables of both. */
 static int read_endpoint_flags(struct tool_connection *connection,
@@ -128,7 +138,7 @@ int tool_connection_init(struct tool_connection *connection,
                    .cert_file = to.cert,
                    .key_file = to.key,
                    .skip_verify = options->insecure_skip_tls_verify,
-                   .tls = !options->insecure_transport,
+                   .tls = tool_variable_is_off("ETCDCTL_INSECURE_TRANSPORT"),
                    .keepalive_timeout_ns = KEEPALIVE_TIMEOUT_NS,
                    .max_response_bytes = RESPONSE_BYTES_MAX}};
     /* With a token, etcdctl ignores --user, so the command would act as another user. */

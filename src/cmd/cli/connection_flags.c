@@ -29,11 +29,6 @@ const struct flag connection_flags[] = {
      "Client certificate.", .variable = "ETCDCTL_CERT"},
     {"key", FLAG_IN(connection_options, key), "FILE", NULL,
      "Private key of the client certificate.", .variable = "ETCDCTL_KEY"},
-    {"insecure-transport", FLAG_IN(connection_options, insecure_transport),
-     NULL, "true",
-     "With =false, an endpoint without a scheme uses TLS even if no TLS file\n"
-     "is given.",
-     .variable = "ETCDCTL_INSECURE_TRANSPORT"},
     {"insecure-skip-tls-verify",
      FLAG_IN(connection_options, insecure_skip_tls_verify), NULL, NULL,
      "Accept any server certificate.",

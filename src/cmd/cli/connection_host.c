@@ -103,12 +103,13 @@ static int use_member_in(struct tool_connection *connection, const char *root,
 static bool may_use_host(const struct tool_connection *connection,
                          const struct connection_options *options)
 {
-    const struct client_config *config = &connection->config;
+    struct client_config files = connection->config;
 
+    /* The admin certificate also satisfies a wish for TLS alone. */
+    files.tls = false;
     return tool_target(options).origin == FLAG_FROM_DEFAULT &&
            options->member_access.endpoint == NULL &&
-           !(client_config_has_tls(config) && options->insecure_transport) &&
-           file_exists(MANAGED_DEFAULT_DIR);
+           !client_config_has_tls(&files) && file_exists(MANAGED_DEFAULT_DIR);
 }
 
 /* etcdctl would use a server at the default endpoint, and a cluster directory that the settings

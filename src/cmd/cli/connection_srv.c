@@ -26,19 +26,6 @@ static int add_service_urls(const struct connection_options *options,
     return err;
 }
 
-/* With this variable, etcdctl requires the domain in the members' certificates. */
-static bool wants_secure_discovery(void)
-{
-    static const struct flag row = {"", FLAG_ALONE(bool), .help = ""};
-    const char *value = getenv("ETCDCTL_INSECURE_DISCOVERY");
-    bool is_insecure;
-
-    return value != NULL && value[0] != '\0' &&
-           !(flag_store(&row, &is_insecure,
-                        (struct flag_text){value, FLAG_FROM_VARIABLE}) &&
-             is_insecure);
-}
-
 int tool_discover_endpoints(const struct connection_options *options,
                             struct buf *list, struct errmsg *msg)
 {
@@ -46,7 +33,8 @@ int tool_discover_endpoints(const struct connection_options *options,
     struct errmsg plain = {""};
     int secure_err;
 
-    if (wants_secure_discovery())
+    /* etcdctl then requires the domain in the members' certificates. */
+    if (tool_variable_is_off("ETCDCTL_INSECURE_DISCOVERY"))
         return err_set(msg, ERR_INVALID,
                        "ETCDCTL_INSECURE_DISCOVERY is supported only if it is "
                        "true; pass the members' https:// URLs in --endpoints "

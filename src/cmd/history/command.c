@@ -152,8 +152,6 @@ static void put_connection_flags(struct buf *out,
     put_connection_flag(out, "cacert", options->cacert);
     put_connection_flag(out, "cert", options->cert);
     put_connection_flag(out, "key", options->key);
-    if (!options->insecure_transport)
-        buf_printf(out, " --insecure-transport=false");
     if (options->insecure_skip_tls_verify)
         buf_printf(out, " --insecure-skip-tls-verify");
     if (user != NULL && (strchr(user, ':') == NULL || is_host_identity(user)))
