@@ -32,6 +32,7 @@ target_link_libraries(unit_helpers PRIVATE ${CHORAD_MODULES} proto
 set(links_test_node_engine node_engine)
 set(links_test_base_descriptor_shares base)
 set(links_test_base_dir_list base)
+set(links_test_base_env_file_systemd base)
 set(links_test_dir_read_errors etcd_files logrotate objstore tls)
 set(links_test_health_counters node_health)
 set(links_test_http1_reader http1)

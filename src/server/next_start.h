@@ -11,6 +11,11 @@
  * frees the path. */
 char *next_start_settings_file(const char *cluster_dir);
 
+/* Adds the variables that a member gets from the text of its settings file. ERR_INVALID: it gets
+ * none, because systemd ignores the whole file. `variables` then has what the file means. */
+int next_start_read(struct bytes text, bool is_for_systemd,
+                    struct env_list *variables, struct errmsg *msg);
+
 /* Reads the variables as the server reads its environment. Close `config` in either case. The
  * messages of this and the next three functions can quote a value. */
 int next_start_parse(const struct env_list *variables, struct config *config,

@@ -1,6 +1,8 @@
 /* Finds the lines of a settings file that a member starts with, but does not use. */
 #include "server/next_start.h"
 
+#include "chorad/base/env_file_systemd.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -53,8 +55,7 @@ static bool is_assignment(const char *line)
     return strncmp(line, "ETCD_", 5) == 0 && end[strspn(end, " \t")] == '=';
 }
 
-static bool find_unread_line(struct bytes text, bool is_for_systemd,
-                             struct errmsg *mistake)
+static bool find_unread_line(struct bytes text, struct errmsg *mistake)
 {
     char *copy = mem_printf("%.*s", (int)text.len,
                             text.len > 0 ? (const char *)text.data : "");
@@ -66,9 +67,7 @@ static bool find_unread_line(struct bytes text, bool is_for_systemd,
 
         while (isblank((unsigned char)*line))
             line++;
-        found = (resembles_setting(line) && !is_assignment(line)) ||
-                (is_for_systemd &&
-                 strncmp(line, "export ETCD_", strlen("export ETCD_")) == 0);
+        found = resembles_setting(line) && !is_assignment(line);
         if (found)
             (void)err_set(mistake, ERR_INVALID,
                           "Line %zu is ignored, because it does not have the "
@@ -86,9 +85,14 @@ bool next_start_find_mistake(struct bytes text, bool is_for_systemd,
     struct env_list variables = {0};
     bool found;
 
-    env_file_parse(text, &variables);
-    found = find_warning_note(config, &variables, mistake) ||
-            find_unread_line(text, is_for_systemd, mistake);
+    mistake->text[0] = '\0';
+    if (is_for_systemd)
+        (void)env_file_parse_systemd(text, &variables, mistake);
+    else
+        env_file_parse(text, &variables);
+    found = mistake->text[0] != '\0' ||
+            find_warning_note(config, &variables, mistake) ||
+            find_unread_line(text, mistake);
     env_list_close(&variables);
     return found;
 }

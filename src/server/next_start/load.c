@@ -4,6 +4,7 @@
 #include "chorad/auth.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/defaults.h"
+#include "chorad/base/env_file_systemd.h"
 #include "chorad/base/file.h"
 #include "chorad/data_dir.h"
 #include "chorad/filter.h"
@@ -25,6 +26,18 @@ char *next_start_settings_file(const char *cluster_dir)
         return path;
     free(path);
     return mem_strdup(DEFAULT_SETTINGS_FILE);
+}
+
+int next_start_read(struct bytes text, bool is_for_systemd,
+                    struct env_list *variables, struct errmsg *msg)
+{
+    struct errmsg mistake;
+
+    if (!is_for_systemd)
+        env_file_parse(text, variables);
+    else if (env_file_parse_systemd(text, variables, &mistake) < 0)
+        return err_set(msg, ERR_INVALID, "%s", mistake.text);
+    return 0;
 }
 
 int next_start_parse(const struct env_list *variables, struct config *config,
