@@ -39,6 +39,9 @@ struct site {
 int site_open(struct site *site, const struct site_options *options,
               struct errmsg *msg);
 void site_close(struct site *site);
+/* Adds the variables that the member gets from its settings file; see next_start_read. */
+int site_read_settings(const struct site *site, struct env_list *variables,
+                       struct errmsg *msg);
 /* Fails if the host has a member's data or settings. */
 int site_check_unused(const struct site *site, struct errmsg *msg);
 /* Returns ERR_EXISTS, and appends to the message how to set the host up again. */
@@ -58,7 +61,8 @@ int site_lock(struct site *site, struct errmsg *msg);
 int site_enter(const struct site *site, struct errmsg *msg);
 void site_leave(void);
 /* For the commands that need a member on this host: calls site_open and site_enter, and
- * connects to the member unless `admin` is NULL. Close both even after an error. */
+ * connects unless `admin` is NULL: to this host's member, or to its peers if it is not running.
+ * Close both even after an error. */
 int site_open_member(struct site *site, const struct site_options *options,
                      struct admin **admin, struct errmsg *msg);
 
@@ -93,8 +97,9 @@ struct new_host {
     struct env_list settings;  /* those, and the copied or default ones */
     struct env_list variables; /* already in the settings file, such as AWS_* */
     bool skips_backup_check;
-    bool is_restored;   /* the backup location may hold earlier backups */
-    struct buf drop_in; /* what the systemd unit needs for the settings */
+    bool rechecks_backup; /* a change checks it even without a backup flag */
+    bool is_restored;     /* the backup location may hold earlier backups */
+    struct buf drop_in;   /* what the systemd unit needs for the settings */
 };
 
 void new_host_close(struct new_host *new);
@@ -130,6 +135,8 @@ int host_ports_open(struct host_ports *ports, const struct managed_host *host,
                     struct errmsg *msg);
 void host_ports_close(struct host_ports *ports);
 
+/* Returns whether the host's client port accepts connections. */
+bool ports_member_is_running(const struct managed_host *host);
 /* Fails if this host cannot reach the port. `kind` is "client" or "peer". */
 int ports_check_member(const char *kind, const char *address, int port,
                        struct errmsg *msg);
@@ -155,6 +162,15 @@ void server_flags_add_defaults(struct env_list *settings);
 int server_flags_load(const struct env_list *settings, struct config *config,
                       struct errmsg *msg);
 
+/* ---- plausible.c: values that the server accepts, but that do harm ---- */
+
+/* Both need a `config` that has not been through config_settle. */
+int plausible_check_flag(const struct config *config, const char *flag,
+                         struct errmsg *msg);
+/* Fails if a given flag has such a value. Otherwise it warns about the other flags. */
+int plausible_check(const struct config *config, const struct env_list *given,
+                    struct errmsg *msg);
+
 /* ---- copy_settings.c ---- */
 
 /* Adds the cluster-wide settings of the member at `address` to new->settings, and prints them. */
@@ -171,7 +187,8 @@ int preflight_check(const struct site *site, struct new_host *new,
                     struct errmsg *msg);
 
 /* The same for the changed settings of an existing member, which are in `config` and in
- * new->settings. It checks the backup location only if new->given has a backup flag. */
+ * new->settings. It checks the backup location only if new->given has a backup flag, or with
+ * new->rechecks_backup. */
 int preflight_check_change(const struct site *site, const struct new_host *new,
                            const struct config *config, struct errmsg *msg);
 
@@ -247,13 +264,24 @@ int settings_check_unused(const struct site *site, struct errmsg *msg);
 
 /* ---- service.c ---- */
 
-/* Runs "systemctl VERB chorad". */
+/* Runs "systemctl VERB chorad". ERR_CANCELED: a signal, such as Ctrl-C, has ended it. */
 int service_systemctl(const char *verb, uint64_t deadline_ns,
                       struct errmsg *msg);
+/* The same for a verb that starts the member. An error quotes the member's reason. */
+int service_await_start(const struct site *site, const char *verb,
+                        uint64_t deadline_ns, struct errmsg *msg);
 int service_reload_units(uint64_t deadline_ns, struct errmsg *msg);
 /* Starts the service and waits until the member has finished its setup. Without systemd,
  * prints the command that starts the member. */
 int service_start_member(const struct site *site, const struct new_host *new,
                          struct errmsg *msg);
+
+/* ---- service_log.c ---- */
+
+/* Appends to `msg` the worst problem that the service has logged since that Unix time. */
+void service_log_explain(const struct site *site, int64_t since_s,
+                         struct errmsg *msg);
+/* Finds that problem in the lines of `log`, which it overwrites. Returns whether there is one. */
+bool service_log_find_reason(char *log, int64_t since_s, struct errmsg *reason);
 
 #endif

@@ -5,6 +5,7 @@
 #include "chorad/base/clock.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 struct invite_options {
     const char *ttl;
@@ -26,6 +27,34 @@ static int check_name_is_free(struct admin *admin, const char *name,
     return err;
 }
 
+/* Only this host's member can redeem the token. A member that listens on other addresses than
+ * its advertised one may still be reachable for the new host, so that is only a warning. */
+static int check_join_port(const struct site *site, struct errmsg *msg)
+{
+    struct managed_host host;
+    int err = managed_host_read(site->dir, &host, msg);
+    int fd;
+
+    if (err < 0)
+        return err;
+    if (!ports_member_is_running(&host))
+        return err_set(msg, ERR_UNHEALTHY,
+                       "%s does not respond at port %d of %s, and only it "
+                       "could accept its token. Start it, or run this command "
+                       "on another member's host",
+                       host.name, host.port, host.address);
+    if (managed_dial(host.address, host.port + MANAGED_JOIN_PORT, &fd, NULL) ==
+        0)
+        (void)close(fd);
+    else
+        (void)fprintf(stderr,
+                      "Warning: the join port %d of %s is closed, so the token "
+                      "does not work. Check ETCD_LISTEN_JOIN_URLS in %s.\n",
+                      host.port + MANAGED_JOIN_PORT, host.address,
+                      site->settings);
+    return 0;
+}
+
 static int cluster_invite_run(const struct invocation *call)
 {
     const struct invite_options *options = call->options;
@@ -43,6 +72,8 @@ static int cluster_invite_run(const struct invocation *call)
         cluster_read_duration("--ttl", options->ttl, 1, &ttl_s, &msg) < 0)
         return tool_misuse(msg.text);
     err = site_open_member(&site, &options->site, &admin, &msg);
+    if (err == 0)
+        err = check_join_port(&site, &msg);
     if (err == 0)
         err = check_name_is_free(admin, name, &msg);
     if (err == 0)

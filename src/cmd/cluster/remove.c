@@ -132,7 +132,7 @@ static int cluster_remove_run(const struct invocation *call)
 }
 
 static const char cluster_remove_help[] =
-    "Run it on a running member. It moves the leadership first, and refuses\n"
+    "Run it on a member's host. It moves the leadership first, and refuses\n"
     "if the remaining voters have no quorum. The name can also be a member "
     "ID.\n"
     "The host keeps the CA keys and a valid server certificate. Erase them,\n"

@@ -137,10 +137,16 @@ static void find_move_endpoints(struct move *move)
 static int move_own_files(struct move *move, struct errmsg *msg)
 {
     const struct site *site = &move->site;
+    struct env_list settings = {0};
     int err;
 
     site_leave();
-    err = address_replace(site, &move->old, &move->host, &move->peer_urls, msg);
+    /* The restart would give the member no settings if systemd rejects the file. */
+    err = site_read_settings(site, &settings, msg);
+    env_list_close(&settings);
+    if (err == 0)
+        err = address_replace(site, &move->old, &move->host, &move->peer_urls,
+                              msg);
     if (err == 0)
         err = site_enter(site, msg);
     if (err == 0)
@@ -256,9 +262,11 @@ static int restart_moved(struct move *move, bool is_registered,
                                 NULL);
         err = register_move(move, MOVE_WAIT_NS, msg);
     }
-    return err < 0 ? err
-                   : service_systemctl(is_registered ? "restart" : "start",
-                                       clock_mono_ns() + MOVE_RESTART_NS, msg);
+    return err < 0
+               ? err
+               : service_await_start(&move->site,
+                                     is_registered ? "restart" : "start",
+                                     clock_mono_ns() + MOVE_RESTART_NS, msg);
 }
 
 static int announce_move(struct move *move, struct errmsg *msg)

@@ -31,6 +31,9 @@ int survey_run(struct survey *survey, struct errmsg *msg);
 
 /* Returns whether this host's client port accepts connections. */
 bool survey_self_is_running(const struct survey *survey);
+/* Connects to this host's member. Close *admin even after an error. */
+int survey_connect_self(const struct survey *survey, struct admin **admin,
+                        struct errmsg *msg);
 /* Returns the /metrics page of this host's member, or NULL. The caller frees it. */
 char *survey_own_metrics(const struct survey *survey, struct errmsg *msg);
 /* Succeeds if the member at `url` completes a linearizable read. NULL is this host's. */

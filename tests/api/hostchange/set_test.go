@@ -1,5 +1,5 @@
-// Package hostchange checks `chorad cluster set` and `rotate-ca` on hosts without systemd.
-// The manual's pages cover the restart and the rollback, which need the service.
+// Package hostchange checks `chorad cluster set` and `rotate-ca` on hosts without systemd,
+// and the restart of a sole member with a stand-in for it. The manual's pages restart three members.
 package hostchange
 
 import (
@@ -23,6 +23,7 @@ func settings(h *harness.ManagedHost) string {
 func TestSetRefusesBadSettings(t *testing.T) {
 	t.Parallel()
 	h := harness.NewManagedHost(t, "m1")
+	h.Fails("would refuse ordinary writes", "init", "--name", "m1", "--max-request-bytes=32")
 	h.Run("init", "--name", "m1")
 	before := settings(h)
 	for _, c := range []struct {
@@ -40,6 +41,10 @@ func TestSetRefusesBadSettings(t *testing.T) {
 		{"log-level=info\nETCD_NAME=x", 128, "line break"},
 		{"auto-compaction-mode=revision", 128, "number of revisions"},
 		{"quota-backend-bytes=8G", 1, "nothing was changed.*8G"},
+		{"auto-defrag=yes", 1, "nothing was changed.*yes.*auto-defrag"},
+		{"backup-url=https://s3.example.com/bucket", 1, "must begin with file:// or s3://"},
+		{"backup-retention=30", 1, "nothing was changed.*backup-retention"},
+		{"max-txn-ops=0", 1, "would refuse ordinary transactions.*--force"},
 		{"heartbeat-interval=900", 1, "election-timeout"},
 		{"client-crl-file=/no/such/list", 1, "needs the file /no/such/list"},
 		{"listen-metrics-urls=http://192.0.2.1:2381", 1, "does not have the address"},
@@ -84,6 +89,7 @@ func TestSetNamesAnAlarm(t *testing.T) {
 	h := harness.StartManaged(t, 1)[0]
 	h.Fails("would soon stop all writes", "set", "quota-backend-bytes=1")
 	h.Run("set", "quota-backend-bytes=1", "--force")
+	h.Try("", "set", "max-wals=7").Expect(t, 0, "Warning: --quota-backend-bytes=1 would")
 	h.Restart()
 	harness.Await(t, "the alarm", func() bool {
 		h.Etcdctl("put", "/a", "")
@@ -114,4 +120,8 @@ func TestSetNamesTheHostsThatDiffer(t *testing.T) {
 		return strings.Contains(r.Stdout, "m3 may differ") && !strings.Contains(r.Stdout, "m1 ") &&
 			strings.Contains(r.Stderr, "would leave 1 of 3 voters, which is no quorum. Start m3 first")
 	})
+
+	// The host of a stopped member can change the cluster, but cannot admit a host.
+	m3.Fails("on another member's host", "invite", "m4")
+	m3.Try("", "remove", "m3").Expect(t, 0, "Removed m3")
 }

@@ -152,6 +152,16 @@ int new_host_check_urls(const struct managed_host *host,
     return err;
 }
 
+bool ports_member_is_running(const struct managed_host *host)
+{
+    int fd;
+
+    if (managed_dial(host->address, host->port, &fd, NULL) < 0)
+        return false;
+    (void)close(fd);
+    return true;
+}
+
 int ports_check_member(const char *kind, const char *address, int port,
                        struct errmsg *msg)
 {

@@ -266,7 +266,7 @@ int preflight_check_change(const struct site *site, const struct new_host *new,
                            const struct config *config, struct errmsg *msg)
 {
     struct preflight p = {.site = site, .new = new, .config = *config};
-    bool checks_backup = false;
+    bool checks_backup = new->rechecks_backup;
     int err;
 
     for (size_t i = 0; i < new->given.count; i++)
@@ -290,7 +290,12 @@ int preflight_check(const struct site *site, struct new_host *new,
         env_list_set(&new->settings, new->given.items[i].name,
                      new->given.items[i].value);
     err = server_flags_load(&new->settings, &p.config, msg);
+    if (err == 0 && plausible_check(&p.config, &new->given, msg) < 0)
+        err = err_wrap(msg, ERR_INVALID,
+                       "the host was not set up (\"chorad cluster set "
+                       "--force\" can set this value later)");
     if (err == 0) {
+        config_note_no_effect(&p.config);
         print_config_warnings(&p.config);
         paths_list(&p.config, &p.dirs);
         paths_format_drop_in(&p.config, &new->drop_in);

@@ -16,8 +16,8 @@
 #define FIRST_REPORT_NS (5 * NS_PER_S)
 #define REPORT_EVERY_NS (10 * NS_PER_S)
 #define NEXT_STEP                                                              \
-    "read \"journalctl -u chorad\". The member finishes its setup by itself "  \
-    "once it runs and reaches the others"
+    "The member finishes its setup by itself once it runs and reaches the "    \
+    "others"
 
 /* A wait that reports on stderr what it is waiting for. */
 struct service_wait {
@@ -51,6 +51,7 @@ static bool pause_service_wait(struct service_wait *wait)
 static int run_systemctl(const char *const argv[], struct service_wait *wait,
                          struct errmsg *msg)
 {
+    bool is_late = false;
     int status = -1;
     pid_t pid;
     int failure = posix_spawnp(&pid, argv[0], NULL, NULL,
@@ -58,15 +59,20 @@ static int run_systemctl(const char *const argv[], struct service_wait *wait,
 
     if (failure != 0)
         return err_errno(msg, failure, "cannot run systemctl");
-    while (waitpid(pid, &status, WNOHANG) == 0)
-        if (!pause_service_wait(wait))
+    while (waitpid(pid, &status, WNOHANG) == 0) {
+        is_late = !pause_service_wait(wait);
+        if (is_late)
             (void)kill(pid, SIGKILL);
-    if (status != 0)
-        return err_set(msg, ERR_IO,
-                       "\"systemctl %s\" failed or timed out; read "
-                       "\"journalctl -u chorad\"",
+    }
+    if (status == 0)
+        return 0;
+    if (is_late)
+        return err_set(msg, ERR_DEADLINE, "\"systemctl %s\" timed out",
                        argv[1]);
-    return 0;
+    if (WIFSIGNALED(status))
+        return err_set(msg, ERR_CANCELED, "\"systemctl %s\" was interrupted",
+                       argv[1]);
+    return err_set(msg, ERR_IO, "\"systemctl %s\" failed", argv[1]);
 }
 
 int service_systemctl(const char *verb, uint64_t deadline_ns,
@@ -76,6 +82,17 @@ int service_systemctl(const char *verb, uint64_t deadline_ns,
 
     return run_systemctl((const char *[]){"systemctl", verb, "chorad", NULL},
                          &wait, msg);
+}
+
+int service_await_start(const struct site *site, const char *verb,
+                        uint64_t deadline_ns, struct errmsg *msg)
+{
+    int64_t since_s = clock_wall_s();
+    int err = service_systemctl(verb, deadline_ns, msg);
+
+    if (err < 0 && err != ERR_CANCELED)
+        service_log_explain(site, since_s, msg);
+    return err;
 }
 
 int service_reload_units(uint64_t deadline_ns, struct errmsg *msg)
@@ -99,17 +116,23 @@ static int enable_service(const struct site *site, const struct new_host *new,
                          "others must reach port %d of %s",
                          new->host.port + MANAGED_PEER_PORT, new->host.address);
     struct service_wait wait = begin_service_wait(new->deadline_ns, what);
+    int64_t since_s = clock_wall_s();
     int err;
 
     (void)fputs("Starting the service.\n", stderr);
     err = run_systemctl(argv, &wait, msg);
-    if (err == ERR_IO)
-        (void)err_set(msg, err, "the service did not become ready; " NEXT_STEP);
+    if (err < 0)
+        (void)err_wrap(msg, err, "the service did not become ready");
     while (err == 0 && managed_file_exists(site->dir, MANAGED_PENDING))
         if (!pause_service_wait(&wait))
-            err = err_set(
-                msg, ERR_DEADLINE,
-                "the setup did not finish within --timeout; " NEXT_STEP);
+            err = err_set(msg, ERR_DEADLINE,
+                          "the setup did not finish within --timeout");
+    if (err < 0) {
+        struct errmsg failure = *msg;
+
+        service_log_explain(site, since_s, &failure);
+        (void)err_set(msg, err, "%s. " NEXT_STEP, failure.text);
+    }
     free(what);
     return err;
 }

@@ -1,6 +1,7 @@
 /* Writes a new member's settings and etcdctl's, as variables for a shell or systemd. */
 #include "cmd/cluster/host.h"
 
+#include "chorad/base/env_file_systemd.h"
 #include "chorad/base/file.h"
 #include "chorad/config.h"
 #include "chorad/data_dir.h"
@@ -105,8 +106,11 @@ void settings_format(const struct site *site, const struct new_host *new,
 int settings_check_unused(const struct site *site, struct errmsg *msg)
 {
     struct env_list present = {0};
-    int err = env_file_read(site->settings, &present, msg);
+    int err = site_read_settings(site, &present, msg);
 
+    /* write_settings would also put the lines into effect that systemd drops. */
+    if (err == 0)
+        err = env_file_read(site->settings, &present, msg);
     for (size_t i = 0; err == 0 && i < present.count; i++)
         if (strncmp(present.items[i].name, "ETCD_", 5) == 0)
             err = err_set(msg, ERR_EXISTS,
@@ -193,6 +197,7 @@ static void put_present_lines(const char *text,
         else
             buf_printf(out, "%s%.*s\n", len == 0 || *text == '#' ? "" : "# ",
                        len, text);
+        env_file_end_comment(out);
         env_list_close(&line);
         text += len + (text[len] == '\r');
         text += *text == '\n';

@@ -9,6 +9,7 @@
 #include "chorad/base/quote.h"
 #include "chorad/config.h"
 #include "chorad/data_dir.h"
+#include "server/next_start.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -60,6 +61,19 @@ static int use_own_paths(struct site *site, const char *dir, struct errmsg *msg)
     return 0;
 }
 
+int site_read_settings(const struct site *site, struct env_list *variables,
+                       struct errmsg *msg)
+{
+    struct buf text = {0};
+    int err = file_read(site->settings, ENV_FILE_BYTES_MAX, &text, msg);
+
+    if (err == 0 && next_start_read(bytes_of(text.data, text.len),
+                                    site->has_service, variables, msg) < 0)
+        err = err_wrap(msg, ERR_INVALID, "%s", site->settings);
+    buf_close(&text);
+    return err;
+}
+
 /* Replaces *path with the flag's value, or else with the member's saved
  * setting, if that is an absolute path. */
 static void find_site_path(const struct site *site,
@@ -70,8 +84,8 @@ static void find_site_path(const struct site *site,
     struct env_list saved = {0};
     const char *dir = NULL;
 
-    if (env_file_read(site->settings, &saved, NULL) == 0 &&
-        env_list_get(&saved, "ETCD_CLUSTER_DIR") != NULL)
+    (void)site_read_settings(site, &saved, NULL);
+    if (env_list_get(&saved, "ETCD_CLUSTER_DIR") != NULL)
         dir = env_list_get(&saved, variable);
     for (size_t i = 0; i < flags->count; i++)
         if (strcmp(flags->items[i].name, flag) == 0)
@@ -276,7 +290,12 @@ int site_open_member(struct site *site, const struct site_options *options,
                         "init\" or \"join\" has set up, with the same --dir");
     if (admin == NULL)
         return 0;
-    url = managed_url(host.address, host.port);
+    url = ports_member_is_running(&host) ? NULL
+                                         : managed_peer_endpoints(site->dir);
+    if (url == NULL || url[0] == '\0') {
+        free(url);
+        url = managed_url(host.address, host.port);
+    }
     config.dir = site->dir;
     config.endpoints = url;
     err = managed_admin_open(&config, admin, msg);

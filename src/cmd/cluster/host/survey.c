@@ -107,8 +107,20 @@ static int check_port_is_open(const char *address, int port, struct errmsg *msg)
 
 bool survey_self_is_running(const struct survey *survey)
 {
-    return check_port_is_open(survey->host.address, survey->host.port, NULL) ==
-           0;
+    return ports_member_is_running(&survey->host);
+}
+
+int survey_connect_self(const struct survey *survey, struct admin **admin,
+                        struct errmsg *msg)
+{
+    char *own = managed_url(survey->host.address, survey->host.port);
+    const struct managed_admin_config config = {.dir = survey->site->dir,
+                                                .endpoints = own,
+                                                .timeout_ns = SURVEY_CALL_NS};
+    int err = managed_admin_open(&config, admin, msg);
+
+    free(own);
+    return err;
 }
 
 /* Close *admin even after an error. The port is tried first, because the client would retry a

@@ -349,7 +349,7 @@ static int cluster_restore_run(const struct invocation *call)
         new_host_keep_names(&join.new, &join.site);
     site_leave();
     if (err == 0)
-        err = env_file_read(join.site.settings, &settings, &msg);
+        err = restore_read_settings(&join.site, &settings, &msg);
     if (err == 0)
         err = restore_take_settings(&r, &settings, &msg);
     if (err == 0)

@@ -55,6 +55,9 @@ struct host_restore {
  * the caller has credentials, AWS_*. `o` borrows from `settings`. */
 void restore_take_s3_settings(const struct env_list *settings,
                               struct backup_options *o);
+/* Adds the variables of the host's settings file. */
+int restore_read_settings(const struct site *site, struct env_list *settings,
+                          struct errmsg *msg);
 /* Takes the address, the WAL directory, the quota and the backup location from the host's
  * variables, which must outlive `r`. */
 int restore_take_settings(struct host_restore *r,

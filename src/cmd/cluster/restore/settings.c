@@ -62,6 +62,22 @@ static int take_peer_address(struct host_restore *r, const char *text,
     return err;
 }
 
+/* The restored data must be where the member looks for it. S3 credentials serve this command
+ * even if they are on lines that systemd drops. */
+int restore_read_settings(const struct site *site, struct env_list *settings,
+                          struct errmsg *msg)
+{
+    struct env_list all = {0};
+    int err = env_file_read(site->settings, &all, msg);
+
+    for (size_t i = 0; i < all.count; i++)
+        if (strncmp(all.items[i].name, "ETCD_", strlen("ETCD_")) != 0 ||
+            strstr(all.items[i].name, "ETCD_BACKUP_") != NULL)
+            env_list_set(settings, all.items[i].name, all.items[i].value);
+    env_list_close(&all);
+    return err < 0 ? err : site_read_settings(site, settings, msg);
+}
+
 int restore_take_settings(struct host_restore *r,
                           const struct env_list *settings, struct errmsg *msg)
 {

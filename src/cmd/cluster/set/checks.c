@@ -3,6 +3,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/size.h"
+#include "server/next_start.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -13,6 +14,74 @@
 #define QUOTA_USED_MAX 0.9
 /* The member checks its settings file more often than this. */
 #define SETTINGS_CHECK_S 3
+
+/* The server ignores some variables that may be meant for another program, but refuses the same
+ * value in a flag. A valid value that waits for another setting, as those of the backup do for
+ * its URL, passes. */
+static int check_ignored_value(const struct env_entry *given,
+                               struct errmsg *msg)
+{
+    struct env_list alone = {0};
+    struct config config;
+    int err;
+
+    if (strcmp(given->name, "backup-url") == 0)
+        return err_set(msg, ERR_INVALID,
+                       "--backup-url must begin with file:// or s3://, or no "
+                       "backups are taken");
+    env_list_set(&alone, given->name, given->value);
+    err = server_flags_load(&alone, &config, msg);
+    if (err == 0)
+        err = plausible_check_flag(&config, given->name, msg);
+    if (err == 0)
+        (void)fprintf(
+            stderr, "Warning: --%s has no effect until --%s is set.\n",
+            given->name,
+            strstr(given->name, "console") != NULL ? "listen-console-urls"
+                                                   : "backup-url");
+    config_close(&config);
+    env_list_close(&alone);
+    return err;
+}
+
+static bool had_harmful_value(const struct set_command *set)
+{
+    struct errmsg ignored;
+    struct config config;
+    bool is_loaded =
+        next_start_parse(&set->old.variables, &config, &ignored) == 0;
+    bool had = false;
+
+    for (size_t i = 0; i < set->given.count && is_loaded; i++)
+        had |= plausible_check_flag(&config, set->given.items[i].name,
+                                    &ignored) < 0;
+    config_close(&config);
+    return had;
+}
+
+/* The settings are parsed again, because config_settle has replaced some values. */
+int set_check_values(struct set_command *set, struct errmsg *msg)
+{
+    struct errmsg harm;
+    struct config config;
+    int err = next_start_parse(&set->new.variables, &config, msg);
+
+    for (size_t i = 0; i < set->given.count && err == 0; i++) {
+        const struct env_entry *given = &set->given.items[i];
+
+        if (given->value[0] != '\0' && !config_is_set(&config, given->name))
+            err = check_ignored_value(given, msg);
+    }
+    if (err == 0 && plausible_check(&config, &set->given, &harm) < 0)
+        err = err_set(msg, ERR_INVALID, "%s%s", harm.text,
+                      set->options->force ? "" : " (--force sets it anyway)");
+    config_close(&config);
+    set->corrects_harm = err == 0 && had_harmful_value(set);
+    if (err == 0 || !set->options->force)
+        return err;
+    (void)fprintf(stderr, "Warning: %s.\n", msg->text);
+    return 0;
+}
 
 /* A sole voter passes, because no restart of it could keep the cluster available. */
 int set_check_quorum(const struct survey *survey, struct errmsg *msg)
@@ -59,9 +128,7 @@ int set_check_quota(struct set_command *set, struct errmsg *msg)
     for (size_t i = 0; i < set->survey.count; i++) {
         const char *metrics = set->survey.members[i].metrics;
         double bytes =
-            metrics != NULL
-                ? survey_number(metrics, "etcd_mvcc_db_total_size_in_bytes")
-                : 0;
+            metrics != NULL ? survey_number(metrics, SET_DATABASE_SIZE) : 0;
 
         if (bytes > largest && bytes < 1e18)
             largest = bytes;

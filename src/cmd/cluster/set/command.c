@@ -6,8 +6,6 @@
 
 #include "chorad/base/spelling.h"
 #include "chorad/base/units.h"
-#include "rpc_maintenance.pb-c.h"
-#include "server/host.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -107,41 +105,13 @@ static int read_changes(const struct invocation *call, struct set_command *set,
 
 /* ---- the running members ---- */
 
-static bool runs_with_flag(const struct set_command *set, const char *metrics,
-                           const char *flag)
-{
-    char *series = mem_printf(HOST_SETTING_METRIC "{flag=\"%s\"}", flag);
-    uint32_t digest = survey_metric(metrics, series);
-
-    free(series);
-    return digest == host_setting_digest(&set->new.config, flag);
-}
-
-/* Every managed member has a name, so only an older release lacks its digest. */
-static bool reports_settings(const char *metrics)
-{
-    return metrics != NULL &&
-           survey_metric(metrics, HOST_SETTING_METRIC "{flag=\"name\"}") != 0;
-}
-
-static bool is_in_effect(const struct set_command *set)
-{
-    char *metrics = survey_own_metrics(&set->survey, NULL);
-    bool is_same = reports_settings(metrics);
-
-    for (size_t i = 0; i < set->given.count && is_same; i++)
-        is_same = runs_with_flag(set, metrics, set->given.items[i].name);
-    free(metrics);
-    return is_same;
-}
-
 /* Returns whether it has printed a line. */
 static bool print_difference(const struct set_command *set,
                              const struct surveyed_member *member)
 {
     size_t count = 0;
 
-    if (!reports_settings(member->metrics)) {
+    if (!set_reports_settings(member->metrics)) {
         (void)printf("%s may differ: %s.\n", member->name,
                      member->metrics != NULL
                          ? "its release does not report its settings"
@@ -152,7 +122,7 @@ static bool print_difference(const struct set_command *set,
         const char *flag = set->given.items[i].name;
 
         if (config_flag_scope(flag) == CONFIG_SCOPE_HOST ||
-            runs_with_flag(set, member->metrics, flag))
+            set_runs_with_flag(set, member->metrics, flag))
             continue;
         if (count++ == 0)
             (void)printf("%s still differs in %s", member->name, flag);
@@ -164,26 +134,11 @@ static bool print_difference(const struct set_command *set,
     return count > 0;
 }
 
-/* Needs survey_run. A larger quota does not end an alarm. */
-static void print_active_alarm(const struct survey *survey)
-{
-    const Etcdserverpb__AlarmRequest request =
-        ETCDSERVERPB__ALARM_REQUEST__INIT;
-    ProtobufCMessage *response;
-
-    if (admin_call(survey->admin, "Maintenance/Alarm", &request.base,
-                   &etcdserverpb__alarm_response__descriptor, &response,
-                   NULL) == 0 &&
-        ((const Etcdserverpb__AlarmResponse *)response)->n_alarms > 0)
-        (void)puts("An alarm is active, so the cluster still refuses writes. "
-                   "After the last host, run \"chorad doctor\", which prints "
-                   "the command that disarms it.");
-}
-
-static void print_other_hosts(struct set_command *set)
+/* `failure` is the error of survey_run, or NULL. */
+static void print_other_hosts(const struct set_command *set,
+                              const struct errmsg *failure)
 {
     const struct survey *survey = &set->survey;
-    struct errmsg why;
     bool is_cluster_wide = false;
     bool some_differ = false;
 
@@ -192,8 +147,8 @@ static void print_other_hosts(struct set_command *set)
             config_flag_scope(set->given.items[i].name) != CONFIG_SCOPE_HOST;
     if (!is_cluster_wide)
         return;
-    if (survey_run(&set->survey, &why) < 0) {
-        (void)printf("The other hosts were not compared: %s.\n", why.text);
+    if (failure != NULL) {
+        (void)printf("The other hosts were not compared: %s.\n", failure->text);
         return;
     }
     for (size_t i = 0; i < survey->count; i++)
@@ -203,7 +158,42 @@ static void print_other_hosts(struct set_command *set)
         (void)puts("Run the same command there, one host at a time.");
     else if (survey->count > 1)
         (void)puts("No other host differs.");
-    print_active_alarm(survey);
+}
+
+static bool exceeds_quota(const struct set_command *set)
+{
+    double quota = (double)set->new.config.quota_backend_bytes;
+
+    for (size_t i = 0; i < set->survey.count && quota > 0; i++) {
+        const struct surveyed_member *member = &set->survey.members[i];
+
+        if (member->is_self && member->metrics != NULL)
+            return survey_number(member->metrics, SET_DATABASE_SIZE) >= quota;
+    }
+    return false;
+}
+
+static void print_result(struct set_command *set, bool has_restarted)
+{
+    const char *name = set->survey.host.name;
+    struct errmsg why;
+    int err = survey_run(&set->survey, &why);
+    bool has_alarm = set_has_alarm(&set->survey);
+
+    if (has_restarted && exceeds_quota(set))
+        (void)printf("%s has restarted, but its database exceeds its quota, "
+                     "so it refuses new data. Set a larger "
+                     "quota-backend-bytes.\n",
+                     name);
+    else if (has_restarted && has_alarm)
+        (void)printf("%s has restarted with the new settings.\n", name);
+    else if (has_restarted)
+        (void)printf("%s is healthy with the new settings.\n", name);
+    print_other_hosts(set, err < 0 ? &why : NULL);
+    if (has_alarm)
+        (void)puts("An alarm is active, so the cluster still refuses writes. "
+                   "After the last host, run \"chorad doctor\", which prints "
+                   "the command that disarms it.");
 }
 
 /* ---- the change ---- */
@@ -261,19 +251,20 @@ static int change_settings(struct set_command *set, struct errmsg *msg)
 
     if (err < 0)
         return err_wrap(msg, err, "nothing was changed");
-    if (!set_changes_files(set) && is_in_effect(set)) {
+    if (!set_changes_files(set) &&
+        set_check_in_effect(set, &(struct errmsg){""}) == 0) {
         (void)printf("%s already runs with these settings.\n", name);
+        print_result(set, false);
         return 0;
     }
     if (!set->options->force && set_check_quota(set, msg) < 0)
         return err_wrap(msg, ERR_INVALID,
                         "nothing was changed (--force sets it anyway)");
     print_changes(set);
-    if (!set->site.has_service)
-        return save_without_service(set, msg);
-    err = set_restart(set, msg);
+    err = set->site.has_service ? set_restart(set, msg)
+                                : save_without_service(set, msg);
     if (err == 0)
-        (void)printf("%s is healthy with the new settings.\n", name);
+        print_result(set, set->site.has_service);
     return err;
 }
 
@@ -296,8 +287,6 @@ static int cluster_set_run(const struct invocation *call)
         err = survey_open(&set.survey, &set.site, &msg);
     if (err == 0)
         err = change_settings(&set, &msg);
-    if (err == 0)
-        print_other_hosts(&set);
     (void)fflush(stdout);
     survey_close(&set.survey);
     settings_version_close(&set.old);
@@ -312,8 +301,8 @@ static const struct flag cluster_set_flags[] = {
     {"timeout", FLAG_IN(set_options, timeout), "DURATION", "2m",
      "How long the member may take to restart and become healthy."},
     {"force", FLAG_IN(set_options, force), NULL, NULL,
-     "Skip the checks of the quorum, the quota and other edits, and do not\n"
-     "wait for other hosts."},
+     "Skip the checks of implausible values, the quorum, the quota and other\n"
+     "edits, and do not wait for other hosts."},
     SITE_FLAG(set_options, site),
     SERVER_FLAGS(set_options, site.server_flags),
     FLAGS_END,
@@ -322,11 +311,11 @@ static const struct flag cluster_set_flags[] = {
 static const char cluster_set_help[] =
     "Takes the server's flags, as in quota-backend-bytes=8GiB. An empty value\n"
     "removes a setting. It checks the settings first, and restarts only if\n"
-    "the other voters, if any, keep a quorum. If a healthy member does not\n"
-    "become healthy again, it puts the old settings back. Run it on one host\n"
-    "after another; it names the hosts that still differ. Without systemd,\n"
-    "it saves the settings, and you restart the member. If the command is\n"
-    "interrupted, run it again.";
+    "the other voters, if any, keep a quorum. If the member does not accept\n"
+    "a write afterwards, or does not have the new values, it puts the old\n"
+    "settings back. Run it on one host after another; it names the hosts\n"
+    "that still differ. Without systemd, it saves the settings, and you\n"
+    "restart the member. If the command is interrupted, run it again.";
 
 const struct command cluster_set_command = {
     .name = "cluster set",

@@ -3,6 +3,7 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/env_file_systemd.h"
 #include "chorad/base/file.h"
 #include "server/next_start.h"
 
@@ -18,10 +19,12 @@ void settings_version_close(struct settings_version *version)
     buf_close(&version->drop_in);
 }
 
-static int load_version(struct settings_version *version, struct errmsg *msg)
+static int load_version(const struct site *site,
+                        struct settings_version *version, struct errmsg *msg)
 {
-    env_file_parse(bytes_of(version->text.data, version->text.len),
-                   &version->variables);
+    if (next_start_read(bytes_of(version->text.data, version->text.len),
+                        site->has_service, &version->variables, msg) < 0)
+        return err_wrap(msg, ERR_INVALID, "%s", site->settings);
     if (next_start_parse(&version->variables, &version->config, msg) < 0)
         return ERR_INVALID;
     config_settle(&version->config, NULL);
@@ -45,6 +48,8 @@ static void edit_settings(const struct buf *text,
         env_file_parse(bytes_of(text->data + at, len), &line);
         value =
             line.count > 0 ? env_list_get(changes, line.items[0].name) : NULL;
+        if (value != NULL)
+            env_file_end_comment(out);
         if (value == NULL) {
             buf_append(out, text->data + at, len);
         } else if (value[0] != '\0' &&
@@ -62,6 +67,7 @@ static void edit_settings(const struct buf *text,
             continue;
         if (out->len > 0 && out->data[out->len - 1] != '\n')
             buf_append(out, "\n", 1);
+        env_file_end_comment(out);
         env_file_append(out, change->name, change->value);
     }
     env_list_close(&written);
@@ -96,7 +102,7 @@ static int make_new_version(struct set_command *set, struct errmsg *msg)
         free(name);
     }
     edit_settings(&set->old.text, &changes, &set->new.text);
-    err = load_version(&set->new, msg);
+    err = load_version(&set->site, &set->new, msg);
     if (!has_variables(variables, &changes, &(struct env_list){0}) ||
         !has_variables(variables, &set->old.variables, &changes))
         err = err_set(msg, ERR_INVALID,
@@ -105,6 +111,31 @@ static int make_new_version(struct set_command *set, struct errmsg *msg)
                       set->site.settings);
     env_list_close(&changes);
     return err;
+}
+
+static void warn_about_mistake(const struct site *site,
+                               const struct settings_version *version)
+{
+    struct errmsg mistake;
+
+    if (next_start_find_mistake(bytes_of(version->text.data, version->text.len),
+                                site->has_service, &version->config, &mistake))
+        (void)fprintf(stderr, "Warning: %s has a mistake. %s\n", site->settings,
+                      mistake.text);
+}
+
+/* The running member may still have the credentials that a restart would lose. */
+static bool loses_s3_variables(const struct settings_version *version)
+{
+    struct env_list meant = {0};
+    bool loses = false;
+
+    env_file_parse(bytes_of(version->text.data, version->text.len), &meant);
+    for (size_t i = 0; i < meant.count; i++)
+        loses |= strncmp(meant.items[i].name, "AWS_", strlen("AWS_")) == 0 &&
+                 env_list_get(&version->variables, meant.items[i].name) == NULL;
+    env_list_close(&meant);
+    return loses && strstr(version->config.backup.url, "s3://") != NULL;
 }
 
 static int check_new_version(struct set_command *set, struct errmsg *msg)
@@ -117,16 +148,15 @@ static int check_new_version(struct set_command *set, struct errmsg *msg)
                            .skips_backup_check =
                                set->options->skip_backup_check,
                            .is_restored = true};
-    struct errmsg mistake;
     const char *flag;
     const char *form;
     int err;
 
-    if (next_start_find_mistake(bytes_of(set->new.text.data, set->new.text.len),
-                                set->site.has_service, &set->new.config,
-                                &mistake))
-        (void)fprintf(stderr, "Warning: %s has a mistake. %s\n",
-                      set->site.settings, mistake.text);
+    if (set_check_values(set, msg) < 0)
+        return ERR_INVALID;
+    warn_about_mistake(&set->site, &set->new);
+    new.rechecks_backup = loses_s3_variables(&set->new);
+    config_note_no_effect(&set->new.config);
     for (size_t i = 0; (flag = config_flag_name(i, &form)) != NULL; i++) {
         char *value = config_flag_text(&set->new.config, flag);
 
@@ -148,14 +178,16 @@ int set_prepare(struct set_command *set, struct errmsg *msg)
     if (err < 0)
         return err;
     /* The old settings may be invalid, and the change may be their correction. */
-    (void)load_version(&set->old, &ignored);
+    (void)load_version(&set->site, &set->old, &ignored);
     if (env_list_get(&set->old.variables, "ETCD_CLUSTER_DIR") == NULL ||
-        env_list_get(&set->old.variables, "ETCD_CONFIG_FILE") != NULL)
+        env_list_get(&set->old.variables, "ETCD_CONFIG_FILE") != NULL) {
+        warn_about_mistake(&set->site, &set->old);
         return err_set(msg, ERR_INVALID,
                        "the member does not take its settings from %s, because "
                        "that lacks ETCD_CLUSTER_DIR or has ETCD_CONFIG_FILE; "
                        "edit them by hand",
                        path);
+    }
     err = make_new_version(set, msg);
     return err < 0 ? err : check_new_version(set, msg);
 }
