@@ -166,6 +166,20 @@ func TestChartRefusesToStopRecentPods(t *testing.T) {
 	}
 }
 
+// The API server reports these fields in every claim template, and ignores them in an update.
+func TestChartClaimTemplateHasItsKind(t *testing.T) {
+	want := metav1.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"}
+	var got metav1.TypeMeta
+	for _, object := range mustRender(t, release{name: "store", namespace: "apps"}) {
+		if set, ok := object.(*appsv1.StatefulSet); ok {
+			got = set.Spec.VolumeClaimTemplates[0].TypeMeta
+		}
+	}
+	if got != want {
+		t.Errorf("the claim template has %+v", got)
+	}
+}
+
 // The installed StatefulSet has the size in the API server's spelling, and the values have the user's.
 func TestChartRefusesOtherVolumes(t *testing.T) {
 	for _, c := range []struct{ from, to, refusal string }{

@@ -119,6 +119,8 @@ func TestChartUpgradeKeepsObjects(t *testing.T) {
 			// The API server refuses a change of any other field.
 			was, is := ofType[*appsv1.StatefulSet](before)[0].Spec, ofType[*appsv1.StatefulSet](r.existing)[0].Spec
 			was.Template.Spec, was.MinReadySeconds = is.Template.Spec, is.MinReadySeconds
+			// It clears a claim template's apiVersion and kind before it compares.
+			was.VolumeClaimTemplates[0].TypeMeta = is.VolumeClaimTemplates[0].TypeMeta
 			if !reflect.DeepEqual(was, is) {
 				t.Errorf("the StatefulSet changed from %v to %v", was, is)
 			}

@@ -54,5 +54,8 @@ spec:
     matchLabels: {{- include "chorad.memberSelector" . | nindent 6 }}
   template: {{- include "chorad.memberPod" . | nindent 4 }}
   volumeClaimTemplates:
-    - metadata: {name: data}
+    # The API server reports the first two fields, so Argo CD shows a difference without them.
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: data}
       spec: {{- include "chorad.claimSpec" . | nindent 8 }}
