@@ -2,12 +2,11 @@
 #ifndef CHORAD_CMD_SPACE_H
 #define CHORAD_CMD_SPACE_H
 
+#include "chorad/admin.h"
 #include "cmd/cli.h"
 
 extern const struct command space_usage_command;
 extern const struct command space_limit_command;
-
-struct admin;
 
 /* What a member reports about one prefix. */
 struct space_summary {
@@ -21,6 +20,9 @@ struct space_summary {
 /* ERR_UNSUPPORTED: no endpoint reports this. */
 int space_ask_summary(struct admin *admin, struct bytes prefix,
                       struct space_summary *out, struct errmsg *msg);
+
+/* Prints on stderr the command that removes the limit. */
+void space_print_removal(struct admin_limited target);
 
 /* Prints a warning if the quota cannot honour the limit. */
 void space_warn_of_quota(uint64_t limit_bytes, uint64_t quota_bytes);

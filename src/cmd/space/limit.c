@@ -5,6 +5,7 @@
 #include "chorad/base/quote.h"
 #include "chorad/base/size.h"
 #include "chorad/member_status.h"
+#include "cmd/typed_prefix.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +24,9 @@ static int read_limit_change(char *const args[], bool is_each_folder,
 
     change->target = (struct admin_limited){prefix, is_each_folder};
     change->removes = strcmp(size, "none") == 0;
+    if (is_each_folder && !space_scope_accepts(SPACE_EACH_FOLDER, prefix) &&
+        prefix_find_slip(prefix) != PREFIX_NO_SLASH)
+        (void)prefix_warn_of_slip(prefix);
     /* Without the slash, all keys would be in one folder, and so share one limit. */
     if (is_each_folder && !space_scope_accepts(SPACE_EACH_FOLDER, prefix))
         return err_set(msg, ERR_INVALID,
@@ -54,6 +58,32 @@ void space_warn_of_quota(uint64_t limit_bytes, uint64_t quota_bytes)
     free(quota);
 }
 
+void space_print_removal(struct admin_limited target)
+{
+    bool has_dash = bytes_has_prefix(target.prefix, bytes_of_string("-"));
+    char *shown = quote_shell_text(target.prefix);
+
+    (void)fprintf(
+        stderr, "To remove its limit, run: chorad space limit %s%s%s none\n",
+        target.is_each_folder ? "--each " : "", has_dash ? "-- " : "", shown);
+    free(shown);
+}
+
+/* A removal that has found its limit may be the correction of a slip. */
+static void check_limited_prefix(const struct limit_change *change,
+                                 bool had_limit)
+{
+    enum prefix_slip slip = change->removes && had_limit
+                                ? PREFIX_PLAIN
+                                : prefix_warn_of_slip(change->target.prefix);
+
+    if (slip == PREFIX_PATTERN && !change->target.is_each_folder)
+        (void)fputs("For a limit of each folder under a prefix, use --each.\n",
+                    stderr);
+    if (slip != PREFIX_PLAIN && !change->removes)
+        space_print_removal(change->target);
+}
+
 static void print_limit_change(struct admin *admin,
                                const struct limit_change *change,
                                bool had_limit)
@@ -67,6 +97,7 @@ static void print_limit_change(struct admin *admin,
     (void)fwrite(out.data, 1, out.len, stdout);
     (void)fflush(stdout);
     buf_close(&out);
+    check_limited_prefix(change, had_limit);
     if (usage != NULL && !change->removes)
         space_warn_of_quota(change->limit_bytes, usage->quota_bytes);
 }

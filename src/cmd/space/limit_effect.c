@@ -109,6 +109,34 @@ static void describe_kept_folder_limit(struct buf *out,
             change->shown);
 }
 
+/* Names a limit that differs from the change's prefix only by the last slash, or that is lower
+ * and covers the prefix. Either is in force although the operator may not expect it. */
+static void describe_kept_limit(struct buf *out,
+                                const struct limit_change *change,
+                                const Chorad__SpaceLimit *limit)
+{
+    const struct bytes prefix = change->target.prefix;
+    const struct bytes other = codec_bytes(limit->prefix);
+    const struct bytes longer = other.len > prefix.len ? other : prefix;
+    bool is_twin =
+        (other.len == prefix.len + 1 || prefix.len == other.len + 1) &&
+        longer.data[longer.len - 1] == '/';
+    bool is_lower =
+        other.len < prefix.len &&
+        (change->removes || limit->limit_bytes < change->limit_bytes);
+
+    if (limit->inherited || !(is_twin || is_lower) ||
+        !(bytes_has_prefix(other, prefix) || bytes_has_prefix(prefix, other)))
+        return;
+    buf_printf(out, "\nThe prefix ");
+    quote_shell_word(out, other);
+    buf_printf(out, " keeps its limit of ");
+    append_size(out, limit->limit_bytes);
+    buf_printf(out, ". To remove it, run: chorad space limit ");
+    quote_shell_word(out, other);
+    buf_printf(out, " none");
+}
+
 static void describe_limits_around(struct buf *out,
                                    const struct limit_change *change,
                                    const Chorad__UsageResponse *usage)
@@ -129,6 +157,8 @@ static void describe_limits_around(struct buf *out,
             bytes_cmp(codec_bytes(usage->limits[i]->prefix), target.prefix) ==
                 0)
             describe_shared_limit(out, change, usage->limits[i]);
+    for (size_t i = 0; i < usage->n_limits; i++)
+        describe_kept_limit(out, change, usage->limits[i]);
 }
 
 void space_describe_change(struct buf *out, const struct limit_change *change,

@@ -47,7 +47,7 @@ func TestFolderLimit(t *testing.T) {
 	setLimit("keeps its limit of 100 kB.*final slash", "/agents/faulty", "1MB")
 	_, err := put(t, client, "/agents/faulty/log", 60_000)
 	requireRefusal(t, "a put under a limit of a shorter prefix", err)
-	setLimit(`It uses 60 kB.\n$`, "/agents/faulty/", "1MB")
+	setLimit(`It uses 60 kB.\nThe prefix /agents/faulty keeps its limit.*\n$`, "/agents/faulty/", "1MB")
 	mustPut(t, client, "/agents/faulty/log", 60_000)
 
 	setLimit("Each folder under /agents/ keeps its limit of 100 kB", "/agents/team/", "1MB", "--each")
