@@ -331,6 +331,45 @@ static int check_tls(const struct config *config, struct errmsg *msg)
     return tls_check_settings(&settings, msg);
 }
 
+static bool has_plain_url(const struct url_list *urls)
+{
+    for (size_t i = 0; i < urls->n; i++)
+        if (!url_has_tls(&urls->items[i]))
+            return true;
+    return false;
+}
+
+/* A listener compares the allowed names only with a certificate that it has asked for. etcd starts
+ * with such settings, so they are no error. */
+static void check_allowed_names(struct config *config, bool is_peer)
+{
+    const struct config_tls *tls =
+        is_peer ? &config->peer_tls : &config->client_tls;
+    const char *side = is_peer ? "peer-" : "";
+    bool is_plain = is_peer
+                        ? has_plain_url(&config->listen_peer_urls)
+                        : has_plain_url(&config->listen_client_urls) ||
+                              has_plain_url(&config->listen_client_http_urls);
+    bool asks = tls->client_cert_auth || tls->trusted_ca_file[0] != '\0';
+    char *flag = mem_printf("%s-cert-allowed-%s", is_peer ? "peer" : "client",
+                            tls->allowed_cns.n > 0 ? "cn" : "hostname");
+    bool is_set = tls->allowed_cns.n > 0 || tls->allowed_hostnames.n > 0;
+
+    if (is_set && !asks)
+        config_warn(config,
+                    "the allowed names restrict no incoming connection, "
+                    "because no certificate is required",
+                    "flag", flag,
+                    "Set --%sclient-cert-auth and --%strusted-ca-file, and "
+                    "listen only on https URLs.",
+                    side, side);
+    else if (is_set && is_plain)
+        config_warn(config,
+                    "the allowed names do not restrict the URLs without TLS",
+                    "flag", flag, "Listen only on https URLs.");
+    free(flag);
+}
+
 static int check_backup(struct config *config, struct errmsg *msg)
 {
     const struct config_backup *backup = &config->backup;
@@ -370,6 +409,8 @@ int config_check(struct config *config, struct errmsg *msg)
     if (check_compaction(config, msg) < 0 || check_features(config, msg) < 0 ||
         check_tls(config, msg) < 0 || check_backup(config, msg) < 0)
         return ERR_INVALID;
+    check_allowed_names(config, false);
+    check_allowed_names(config, true);
     if (config->flags.audit_bytes < MIN_AUDIT_LOG_BYTES)
         return err_set(msg, ERR_INVALID,
                        "--audit-log-size must be at least 1MB; to keep no "

@@ -275,6 +275,34 @@ static void test_file_warnings(void **state)
     expect("a configuration file is used|ETCD_DATA_DIR|");
 }
 
+static void test_allowed_names_without_effect(void **state)
+{
+    static const char *const cases[][4] = {
+        {"--client-cert-allowed-cn=a", NULL, NULL,
+         "no certificate is required|client-cert-allowed-cn|Set "
+         "--client-cert-auth"},
+        {"--peer-cert-allowed-hostname=a", "--client-cert-auth", NULL,
+         "required|peer-cert-allowed-hostname|Set --peer-client-cert-auth"},
+        {"--client-cert-allowed-hostname=a", "--trusted-ca-file=ca", NULL,
+         "without TLS|client-cert-allowed-hostname"},
+        {"--peer-cert-allowed-cn=a", "--peer-client-cert-auth", NULL,
+         "without TLS|peer-cert-allowed-cn"},
+        {"--peer-cert-allowed-cn=a", "--peer-trusted-ca-file=ca",
+         "--listen-peer-urls=https://127.0.0.1:2380", NULL},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        assert_int_equal(
+            load(WORDS(cases[i][0], cases[i][1], cases[i][2]), WORDS()),
+            CONFIG_RUN);
+        if (cases[i][3] != NULL)
+            expect(cases[i][3]);
+        else
+            expect_no("allowed names");
+    }
+}
+
 static void test_yaml_forms(void **state)
 {
     (void)state;
@@ -594,6 +622,7 @@ int main(void)
         cmocka_unit_test(test_old_values),
         cmocka_unit_test(test_unsafe_settings_are_refused),
         cmocka_unit_test(test_file_warnings),
+        cmocka_unit_test(test_allowed_names_without_effect),
         cmocka_unit_test(test_yaml_forms),
         cmocka_unit_test(test_yaml_errors),
         cmocka_unit_test(test_yaml_limits),
