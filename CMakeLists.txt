@@ -38,7 +38,7 @@ chorad_module(codec base proto)
 chorad_module(protojson base PkgConfig::PROTOBUF_C)
 
 chorad_group(net)
-chorad_module(tls base PkgConfig::OPENSSL HEADERS chorad/tls.h chorad/ca_set.h)
+chorad_module(tls base PkgConfig::OPENSSL HEADERS chorad/tls.h chorad/ca_set.h chorad/crl_set.h)
 chorad_module(listener base PkgConfig::UV)
 chorad_module(connection tls base PkgConfig::UV)
 chorad_module(http1 base ${HTTP1_LIBRARY})

@@ -21,4 +21,16 @@ struct tls_pair;
 int certs_read_client_ca(const char *dir, struct tls_pair *ca,
                          struct errmsg *msg);
 
+/* Returns the CA's expiry, in seconds since 1970. */
+int64_t certs_ca_until_s(const struct tls_pair *ca);
+/* Prints a warning if the CA expires before a certificate of it. */
+void certs_warn_of_ca_expiry(int64_t ca_until_s, int64_t until_s);
+
+/* Writes each certificate of the PEM text to DIR/ca-N.pem, and removes the files with higher
+ * numbers. */
+int certs_split_cas(const char *dir, struct bytes bundle, size_t *count,
+                    struct errmsg *msg);
+/* Explains those files if there are several. */
+void certs_print_split_cas(size_t count);
+
 #endif

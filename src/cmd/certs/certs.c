@@ -8,6 +8,7 @@
  * certificates with the existing CA. */
 #include "internal.h"
 
+#include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/quote.h"
 #include "chorad/managed.h"
@@ -80,6 +81,44 @@ static int find_ca(struct certs *certs)
     return err < 0 ? err : pki_read(certs->out, "ca", &certs->ca, certs->msg);
 }
 
+/* Returns why the printed settings would not work with an existing certificate, or NULL. */
+static const char *find_flaw(const struct certs *certs, struct bytes cert,
+                             const struct tls_list *hosts)
+{
+    struct tls_cert_facts facts;
+
+    if (tls_inspect(cert, NULL, &facts, NULL) < 0)
+        return "cannot be read as a certificate. Remove it and its key, and "
+               "run the command again";
+    if (facts.validity.until_s < clock_wall_s())
+        return "has expired. Run \"chorad certs renew\"";
+    if (tls_inspect(cert, &certs->ca, &facts, NULL) == 0 &&
+        !facts.signed_by_ca && !facts.signed_by_replaced_ca)
+        return "is not signed by this CA. To replace it, remove it and its "
+               "key, and run the command again";
+    if (!tls_is_valid_for(cert, hosts))
+        return "lacks a name of --members or --host. To add the name, remove "
+               "the certificate and its key, and run the command again";
+    return NULL;
+}
+
+static void report_kept(const struct certs *certs, const char *file,
+                        const struct tls_list *hosts)
+{
+    char *path = mem_printf("%s/%s.pem", certs->out, file);
+    struct buf cert = {0};
+    const char *flaw =
+        file_read(path, PKI_FILE_MAX_BYTES, &cert, NULL) < 0
+            ? "cannot be read"
+            : find_flaw(certs, bytes_of(cert.data, cert.len), hosts);
+
+    (void)fprintf(stderr, "Kept %s with its names and expiry.\n", path);
+    if (flaw != NULL)
+        (void)fprintf(stderr, "Warning: %s %s.\n", path, flaw);
+    buf_close(&cert);
+    free(path);
+}
+
 /* Keeps an existing certificate, whose key may have been moved to its host. */
 static int issue_cert(const struct certs *certs, const char *file,
                       const char *common_name, const struct tls_list *hosts)
@@ -97,8 +136,7 @@ static int issue_cert(const struct certs *certs, const char *file,
     };
 
     if (certs_has_file(certs->out, file, "pem")) {
-        (void)fprintf(stderr, "Kept %s/%s.pem with its names and expiry.\n",
-                      certs->out, file);
+        report_kept(certs, file, hosts);
         return 0;
     }
     if (certs_has_file(certs->out, file, "key"))
@@ -161,6 +199,9 @@ static int issue_all(struct certs *certs)
         err = issue_cert(certs, "client", "client", &no_hosts);
     for (size_t i = 0; i < certs->members.n && err == 0; i++)
         err = issue_member(certs, certs->members.items[i]);
+    if (err == 0)
+        certs_warn_of_ca_expiry(certs_ca_until_s(&certs->ca),
+                                clock_wall_s() + certs->lifetime_s);
     return err;
 }
 

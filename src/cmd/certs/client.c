@@ -40,19 +40,23 @@ int certs_copy_ca(const char *dir, const struct tls_pair *ca,
     int err = file_read(path, PKI_FILE_MAX_BYTES, &bundle, msg);
     size_t old_len = bundle.len;
 
-    if (err == ERR_NOTFOUND)
-        err = file_write_atomic(path, ca->cert.data, ca->cert.len, 0644, msg);
-    else if (err == 0 &&
-             !tls_extend_bundle(&bundle, bytes_of(ca->cert.data, ca->cert.len)))
+    if (err == ERR_NOTFOUND) {
+        buf_append(&bundle, ca->cert.data, ca->cert.len);
+        err = 0;
+    } else if (err == 0 && !tls_extend_bundle(
+                               &bundle, bytes_of(ca->cert.data, ca->cert.len)))
         err = err_set(msg, ERR_EXISTS,
                       "%s is another CA's certificate; choose another --out, "
                       "or remove the file if that CA has been replaced",
                       path);
     if (err == 0 && bundle.len > old_len) {
         err = file_write_atomic(path, bundle.data, bundle.len, 0644, msg);
-        if (err == 0)
+        if (err == 0 && old_len > 0)
             (void)printf("Added a CA to %s. Copy that file to the clients.\n",
                          path);
+        if (err == 0)
+            err =
+                certs_announce_cas(dir, bytes_of(bundle.data, bundle.len), msg);
     }
     buf_close(&bundle);
     free(path);
@@ -113,8 +117,10 @@ static int issue_for_user(const char *user,
     record.number = MAX(record.number, options->revocation);
     err = pki_issue_client(options->signing.out, user, &record, lifetime_s, ca,
                            msg);
-    if (err == 0)
+    if (err == 0) {
         certs_cluster_record(&cluster, &record);
+        certs_warn_of_ca_expiry(certs_ca_until_s(ca), (int64_t)record.until_s);
+    }
     certs_cluster_close(&cluster);
     return err;
 }

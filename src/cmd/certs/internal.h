@@ -2,6 +2,7 @@
 #ifndef CHORAD_CERTS_INTERNAL_H
 #define CHORAD_CERTS_INTERNAL_H
 
+#include "chorad/crl_set.h"
 #include "chorad/tls.h"
 #include "cmd/certs.h"
 #include "cmd/connection.h"
@@ -44,6 +45,25 @@ int certs_copy_ca(const char *dir, const struct tls_pair *ca,
 
 /* Returns whether DIR/NAME.EXTENSION exists. */
 bool certs_has_file(const char *dir, const char *name, const char *extension);
+
+/* ---- ca_files.c ---- */
+
+/* Call it with the new content of DIR/ca.pem. It prints a note if that has several CAs, and
+ * updates their own files in an application's folder. */
+int certs_announce_cas(const char *dir, struct bytes bundle,
+                       struct errmsg *msg);
+
+/* ---- lists.c ---- */
+
+/* Adds the revocation lists and the certificates in a file of any name and content. It fails
+ * only for a file that is meant as a list, but cannot be read as one. */
+int certs_add_file(struct crl_set *lists, const char *path, bool *is_list,
+                   struct errmsg *msg);
+/* Adds the lists beside the CA, and those that the settings of a member name. `member` may be
+ * NULL. */
+int certs_add_known_lists(struct crl_set *lists, const char *ca_dir,
+                          const struct member_settings *member,
+                          const struct tls_pair *ca, struct errmsg *msg);
 
 /* ---- cluster.c ---- */
 

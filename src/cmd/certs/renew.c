@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/file.h"
 #include "chorad/pki.h"
 
 #include <errno.h>
@@ -16,6 +17,8 @@ struct certs_renew_options {
 struct renewal {
     struct tls_pair ca;
     struct certs_cluster cluster;
+    struct crl_set *lists;
+    struct buf paths; /* of const char *: the .pem files that are not lists */
     struct arena arena;
     int64_t lifetime_s;
     size_t renewed;
@@ -33,6 +36,25 @@ static bool is_revoked_file(struct renewal *renewal, const char *path)
                    .revocation);
 }
 
+static int check_unlisted(const struct renewal *renewal, const char *path,
+                          struct errmsg *why)
+{
+    struct buf cert = {0};
+    int err = file_read(path, PKI_FILE_MAX_BYTES, &cert, why);
+    const char *list =
+        err == 0 ? crl_set_find(renewal->lists, bytes_of(cert.data, cert.len))
+                 : NULL;
+
+    buf_close(&cert);
+    if (list != NULL)
+        return err_set(why, ERR_INVALID,
+                       "its key is revoked by the list %s; remove the "
+                       "certificate and its key, and "
+                       "issue new ones",
+                       list);
+    return err;
+}
+
 static int renew_file(struct renewal *renewal, const char *path,
                       struct errmsg *msg)
 {
@@ -47,6 +69,8 @@ static int renew_file(struct renewal *renewal, const char *path,
         err =
             err_set(&why, ERR_INVALID,
                     "it is revoked; issue a new one with \"chorad app renew\"");
+    if (err == 0)
+        err = check_unlisted(renewal, path, &why);
     if (err < 0 || !(facts.signed_by_ca || facts.signed_by_replaced_ca)) {
         (void)fprintf(stderr, "Skipped %s: %s.\n", path, why.text);
         renewal->skipped++;
@@ -68,8 +92,25 @@ static int compare_entries(const FTSENT **a, const FTSENT **b)
     return strcmp((*a)->fts_name, (*b)->fts_name);
 }
 
-static int renew_tree(struct renewal *renewal, const char *dir,
+/* A link can lead to a list, but a renewal would replace the link. */
+static int read_entry(struct renewal *renewal, const FTSENT *entry,
                       struct errmsg *msg)
+{
+    const char *extension = strrchr(entry->fts_name, '.');
+    bool is_list;
+    int err = certs_add_file(renewal->lists, entry->fts_path, &is_list, msg);
+
+    if (entry->fts_info == FTS_F && !is_list && extension != NULL &&
+        strcmp(extension, ".pem") == 0) {
+        const char *path = arena_strdup(&renewal->arena, entry->fts_path);
+
+        buf_append(&renewal->paths, (const void *)&path, sizeof(path));
+    }
+    return err;
+}
+
+static int read_tree(struct renewal *renewal, const char *dir,
+                     struct errmsg *msg)
 {
     char *roots[] = {mem_strdup(dir), NULL};
     FTS *tree = fts_open(roots, FTS_COMFOLLOW | FTS_PHYSICAL | FTS_NOCHDIR,
@@ -78,19 +119,36 @@ static int renew_tree(struct renewal *renewal, const char *dir,
     int err = tree == NULL ? err_errno(msg, errno, "cannot list %s", dir) : 0;
 
     while (err == 0 && (entry = fts_read(tree)) != NULL) {
-        const char *extension = strrchr(entry->fts_name, '.');
-
         if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR ||
             entry->fts_info == FTS_NS)
             err = err_errno(msg, entry->fts_errno, "cannot read %s",
                             entry->fts_path);
-        else if (entry->fts_info == FTS_F && extension != NULL &&
-                 strcmp(extension, ".pem") == 0)
-            err = renew_file(renewal, entry->fts_path, msg);
+        else if (entry->fts_info == FTS_F || entry->fts_info == FTS_SL)
+            err = read_entry(renewal, entry, msg);
     }
     if (tree != NULL)
         (void)fts_close(tree);
     free(roots[0]);
+    return err;
+}
+
+/* All lists are read before the first renewal. */
+static int renew_tree(struct renewal *renewal,
+                      const struct signing_options *options,
+                      const struct member_settings *member, struct errmsg *msg)
+{
+    int err;
+
+    renewal->lists = crl_set_new();
+    err = read_tree(renewal, options->out, msg);
+    if (err == 0)
+        err = certs_add_known_lists(renewal->lists, certs_ca_dir(options),
+                                    member, &renewal->ca, msg);
+    for (size_t i = 0; err == 0 && i < renewal->paths.len / sizeof(char *); i++)
+        err = renew_file(renewal,
+                         ((const char **)(void *)renewal->paths.data)[i], msg);
+    crl_set_free(renewal->lists);
+    buf_close(&renewal->paths);
     return err;
 }
 
@@ -124,7 +182,7 @@ static int certs_renew_run(const struct invocation *call)
         err = check_ca_lasts(&renewal, &msg);
     if (err == 0) {
         certs_cluster_open(&renewal.cluster, options, &renewal.ca);
-        err = renew_tree(&renewal, options->out, &msg);
+        err = renew_tree(&renewal, options, call->member, &msg);
         certs_cluster_close(&renewal.cluster);
         arena_close(&renewal.arena);
     }
@@ -159,9 +217,11 @@ static const struct flag certs_renew_flags[] = {
 
 static const char certs_renew_help[] =
     "Each certificate keeps its key and all its names. One that \"chorad app\n"
-    "revoke\" has invalidated stays invalid. One on a revocation list (CRL)\n"
-    "would become valid again, so delete its file first. The command uses\n"
-    "the cluster as \"chorad certs client\" does. Exit status:\n"
+    "revoke\" has invalidated stays invalid. A key on a revocation list (CRL)\n"
+    "is skipped if the list is in --out, beside the CA, or in the settings of\n"
+    "this host's member. The command uses the cluster as \"chorad certs "
+    "client\"\n"
+    "does. Exit status:\n"
     "0 success, 1 failure, 3 some files were skipped.";
 
 const struct command certs_renew_command = {

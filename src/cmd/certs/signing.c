@@ -1,6 +1,7 @@
 /* Reads the flags that the "chorad certs" commands share, and finds the CA that they name. */
 #include "internal.h"
 
+#include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/managed.h"
 #include "chorad/pki.h"
@@ -54,6 +55,33 @@ int certs_lifetime(uint64_t days, int64_t *lifetime_s, struct errmsg *msg)
                        DAYS_MAX);
     *lifetime_s = (int64_t)days * DAY_S;
     return 0;
+}
+
+int64_t certs_ca_until_s(const struct tls_pair *ca)
+{
+    struct tls_cert_facts facts;
+
+    /* Signing reports a CA that cannot be read. */
+    return tls_inspect(bytes_of(ca->cert.data, ca->cert.len), NULL, &facts,
+                       NULL) < 0
+               ? INT64_MAX
+               : facts.validity.until_s;
+}
+
+void certs_warn_of_ca_expiry(int64_t ca_until_s, int64_t until_s)
+{
+    char date[UTC_TEXT_SIZE];
+
+    if (ca_until_s >= until_s)
+        return;
+    (void)fflush(stdout);
+    (void)fprintf(stderr,
+                  "Warning: the CA %s on %.10s, and its certificates do not "
+                  "work after that, "
+                  "whatever --days is. Replace the CA%s.\n",
+                  ca_until_s < clock_wall_s() ? "expired" : "expires",
+                  utc_format(date, ca_until_s),
+                  ca_until_s < clock_wall_s() ? "" : " before then");
 }
 
 bool certs_has_file(const char *dir, const char *name, const char *extension)
