@@ -124,7 +124,7 @@ func readLine(path string) string {
 	if err != nil {
 		log.Fatal(err)
 	}
-	return strings.TrimRight(string(text), "\r\n")
+	return strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n")
 }
 
 // retry repeats a task until it succeeds. A failed write may have been applied, so

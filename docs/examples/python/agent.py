@@ -176,7 +176,7 @@ def changed(prefix: str, view: dict[bytes, bytes], revision: int) -> None:
 def read_credentials(folder: Path) -> dict[str, str]:
     """Returns the settings in a folder from `chorad app add`."""
     def line(name: str) -> str:
-        return (folder / name).read_text(encoding="utf-8").rstrip("\n")
+        return (folder / name).read_text(encoding="utf-8-sig").rstrip("\n")
 
     urls = line("endpoints")
     settings = {"endpoints": re.sub("https?://", "", urls)}

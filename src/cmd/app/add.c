@@ -3,7 +3,6 @@
 
 #include "chorad/base/quote.h"
 #include "chorad/base/size.h"
-#include "chorad/codec.h"
 #include "chorad/member_status.h"
 #include "cmd/space.h"
 
@@ -16,29 +15,16 @@ struct app_add_options {
     struct issuer_options issuer;
 };
 
-static bool is_requested(const struct app_session *s,
-                         const Authpb__Permission *permission)
-{
-    const struct app_add_options *options = s->options;
-    const struct flag_list *prefixes = &options->prefixes;
-    struct bytes key = codec_bytes(permission->key);
-
-    for (size_t i = 0; i < prefixes->count; i++)
-        if (admin_is_prefix(permission) &&
-            bytes_cmp(key, bytes_of_string(prefixes->items[i])) == 0)
-            return true;
-    return false;
-}
-
 static int count_other_grants(struct app_session *s,
                               const struct admin_names *roles, size_t *count)
 {
+    const struct app_add_options *options = s->options;
     struct app_grants grants;
     int err = app_read_grants(s, roles, &grants);
 
     *count = 0;
     for (size_t i = 0; i < grants.count; i++)
-        *count += !is_requested(s, grants.items[i]);
+        *count += !app_is_requested(&options->prefixes, grants.items[i]);
     return err;
 }
 
@@ -174,6 +160,35 @@ static void check_limit_effect(struct app_session *s, uint64_t limit_bytes)
         s->is_incomplete = true;
 }
 
+static void report_credentials(const struct issuer *is, bool has_folder)
+{
+    struct app_session *s = is->s;
+
+    if (has_folder && s->has_user && is->has_issued)
+        issuer_print_readmission(is);
+    if (has_folder)
+        issuer_print_folder(is);
+    else
+        app_warn(
+            s,
+            "no folder was written, because the user exists and its password "
+            "is not "
+            "in %s. To replace the password, run \"chorad app renew %s%s\".",
+            is->folder.dir, s->shown,
+            is->is_gateway && is->has_ca ? " --gateway --new-password" : "");
+    if (!s->has_user && admin_has_valid_record(&s->credentials))
+        app_warn(s,
+                 "an earlier user of this name was deleted without a "
+                 "revocation, so its "
+                 "certificates work again. If they may have leaked, run "
+                 "\"chorad app revoke %s\".",
+                 s->shown);
+    if (!s->has_auth)
+        app_warn(s, "authentication is disabled, so every client has full "
+                    "access. To enable it, run \"chorad cluster enable-auth "
+                    "--user root\".");
+}
+
 static int add_application(struct app_session *s)
 {
     const struct app_add_options *options = s->options;
@@ -199,27 +214,10 @@ static int add_application(struct app_session *s)
     if (err < 0)
         return err_wrap(&s->msg, err, "cannot add %s", s->shown);
     print_access(s, limit_bytes, other_grants);
-    if (writes_folder)
-        issuer_print_folder(&is);
-    else
-        app_warn(
-            s,
-            "no folder was written, because the user exists and its password "
-            "is not "
-            "in %s. To replace the password, run \"chorad app renew %s%s\".",
-            is.folder.dir, s->shown,
-            is.is_gateway && is.has_ca ? " --gateway --new-password" : "");
-    if (!s->has_user && admin_has_valid_record(&s->credentials))
-        app_warn(s,
-                 "an earlier user of this name was deleted without a "
-                 "revocation, so its "
-                 "certificates work again. If they may have leaked, run "
-                 "\"chorad app revoke %s\".",
-                 s->shown);
-    if (!s->has_auth)
-        app_warn(s, "authentication is disabled, so every client has full "
-                    "access. To enable "
-                    "it, run \"chorad cluster enable-auth --user root\".");
+    report_credentials(&is, writes_folder);
+    app_check_prefixes(s, &(struct app_request){&options->prefixes,
+                                                options->read_only,
+                                                options->limit != NULL});
     (void)fflush(stdout);
     if (options->limit != NULL)
         check_limit_effect(s, limit_bytes);
@@ -261,7 +259,8 @@ static void take_add_defaults(struct member_defaults *defaults, void *arg)
 
 static const struct flag app_add_flags[] = {
     {"prefix", FLAG_IN(app_add_options, prefixes), "PREFIX", NULL,
-     "A prefix of the application's keys. Repeat the flag for several."},
+     "A prefix of the application's keys, normally with a last slash. It is\n"
+     "taken literally. Repeat the flag for several."},
     {"read-only", FLAG_IN(app_add_options, read_only), NULL, NULL,
      "Let it read and watch these prefixes, but not write them."},
     {"limit", FLAG_IN(app_add_options, limit), "SIZE", NULL,
@@ -274,7 +273,8 @@ static const char app_add_help[] =
     "Creates a user and a role of that name, and writes a folder with the\n"
     "endpoints and a certificate, or a password if there is no CA. Run it\n"
     "again to add prefixes. Exit status: 0 success, 1 failure, 3 the\n"
-    "application was added, but the command has printed a warning.";
+    "application was added, but the command has printed a warning. A warning\n"
+    "about a prefix or the CA's expiry does not change the exit status.";
 
 const struct command app_add_command = {
     .name = "app add",

@@ -4,15 +4,16 @@
  *   password                if it logs in with one
  *   client.pem, client.key  if it has a certificate
  *   ca.pem                  if the command has verified the members with a CA file
+ *   ca-1.pem, ca-2.pem ...  each certificate of that file
  *   endpoints               the client URLs, separated by commas
  *   etcdctl.env             all of these, as etcdctl's variables */
 #include "internal.h"
 
 #include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
-#include "chorad/base/quote.h"
 #include "chorad/base/trim.h"
 #include "chorad/pki.h"
+#include "cmd/certs.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -144,16 +145,55 @@ int app_folder_set_password(struct app_session *s, struct app_folder *folder,
                             : file_remove_durably(path, &s->msg);
 }
 
-static int copy_ca_file(struct app_session *s, const struct app_folder *folder)
+/* Go, and so etcdctl, misses a PEM block that directly follows a byte order mark. An empty first
+ * line takes the mark that an editor may add. Unlike a comment, it also suits programs that only
+ * cut off the BEGIN and END lines. `text` receives what was written. */
+static int copy_pem_file(struct app_session *s, const char *from,
+                         const char *to, mode_t mode, struct bytes *text)
 {
-    struct buf ca = {0};
-    int err = file_read(s->connection.config.ca_file, PKI_FILE_MAX_BYTES, &ca,
-                        &s->msg);
+    struct buf data = {0};
+    struct buf copy = {0};
+    int err = file_read(from, PKI_FILE_MAX_BYTES, &data, &s->msg);
+    struct bytes content;
 
+    trim_lines(&data);
+    content = trim_text(bytes_of(data.data, data.len));
+    buf_append(&copy, "\n", 1);
+    buf_append(&copy, content.data, content.len);
+    buf_append(&copy, "\n", 1);
+    *text = bytes_of(arena_dup(&s->arena, copy.data, copy.len), copy.len);
     if (err == 0)
-        err = file_write_atomic(folder_path(s, folder, "ca.pem"), ca.data,
-                                ca.len, 0644, &s->msg);
-    buf_close(&ca);
+        err = file_write_atomic(to, copy.data, copy.len, mode, &s->msg);
+    buf_close(&copy);
+    buf_close(&data);
+    return err;
+}
+
+static int copy_ca_file(struct app_session *s, struct app_folder *folder)
+{
+    struct bytes bundle;
+    int err = copy_pem_file(s, s->connection.config.ca_file,
+                            folder_path(s, folder, "ca.pem"), 0644, &bundle);
+
+    return err < 0 ? err
+                   : certs_split_cas(folder->dir, bundle, &folder->ca_count,
+                                     &s->msg);
+}
+
+/* Also removes the CRLF and the byte order marks from the credentials that the folder keeps. */
+static int rewrite_credentials(struct app_session *s, struct app_folder *folder)
+{
+    const char *cert = folder_path(s, folder, "client.pem");
+    const char *key = folder_path(s, folder, "client.key");
+    struct bytes text;
+    int err = folder->password != NULL
+                  ? app_folder_set_password(s, folder, folder->password)
+                  : 0;
+
+    if (err == 0 && folder->has_certificate)
+        err = copy_pem_file(s, cert, cert, 0644, &text);
+    if (err == 0 && folder->has_certificate && file_exists(key))
+        err = copy_pem_file(s, key, key, 0600, &text);
     return err;
 }
 
@@ -164,53 +204,25 @@ static bool has_ca_file(const struct app_session *s)
     return path != NULL && path[0] != '\0';
 }
 
-/* The script finds a folder that has been moved: by its own path in bash, and otherwise as the
- * current directory. It unsets the credentials of the shell's previous user. A container does not
- * know the absolute path of a folder on its host. */
 static int write_env_file(struct app_session *s,
                           const struct app_folder *folder)
 {
-    char *path = realpath(folder->dir, NULL);
-    const char *on_host = app_host_relative_path(s, folder);
+    char id[CREDENTIALS_PASSWORD_SIZE];
     struct buf text = {0};
     int err;
 
-    buf_printf(
+    credentials_new_password(id);
+    app_compose_script(
         &text,
-        "# Load this into a shell with: . FOLDER/etcdctl.env\nchorad_app=");
-    if (on_host != NULL) {
-        buf_printf(&text, "$PWD/");
-        quote_shell_word(&text, bytes_of_string(on_host));
-    } else {
-        quote_shell_word(&text,
-                         bytes_of_string(path != NULL ? path : folder->dir));
-    }
-    buf_printf(
-        &text,
-        "\nif [ -n \"${BASH_SOURCE-}\" ]; then\n"
-        "    chorad_app=$(CDPATH='' cd -- \"$(dirname -- \"$BASH_SOURCE\")\" "
-        "&& pwd)\n"
-        "elif [ ! -d \"$chorad_app\" ]; then\n"
-        "    chorad_app=$PWD\n"
-        "fi\n"
-        "unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY ETCDCTL_USER "
-        "ETCDCTL_PASSWORD\n"
-        "export ETCDCTL_ENDPOINTS=\"$(cat \"$chorad_app/endpoints\")\"\n");
-    if (has_ca_file(s))
-        buf_printf(&text, "export ETCDCTL_CACERT=\"$chorad_app/ca.pem\"\n");
-    if (folder->has_certificate)
-        buf_printf(&text, "export ETCDCTL_CERT=\"$chorad_app/client.pem\"\n"
-                          "export ETCDCTL_KEY=\"$chorad_app/client.key\"\n");
-    if (folder->password != NULL || folder->certificate.is_gateway)
-        buf_printf(
-            &text,
-            "export ETCDCTL_USER=\"$(cat \"$chorad_app/user\")\"\n"
-            "export ETCDCTL_PASSWORD=\"$(cat \"$chorad_app/password\")\"\n");
-    buf_printf(&text, "unset chorad_app\n");
+        &(struct app_script){.id = id,
+                             .user = s->name,
+                             .has_ca = has_ca_file(s),
+                             .has_certificate = folder->has_certificate,
+                             .has_password = folder->password != NULL ||
+                                             folder->certificate.is_gateway});
     err = file_write_atomic(folder_path(s, folder, "etcdctl.env"), text.data,
                             text.len, 0644, &s->msg);
     buf_close(&text);
-    free(path);
     return err;
 }
 
@@ -326,10 +338,13 @@ static const char *advise_on_refusal(const struct app_session *s,
 int app_folder_finish(struct app_session *s, struct app_folder *folder)
 {
     const char *on_host = app_host_endpoints(s);
-    const char *endpoints;
-    int err = advertised_endpoints(s, &endpoints);
-    int refusal = err < 0 ? err : try_credentials(s, folder, endpoints);
+    const char *endpoints = "";
+    int err = rewrite_credentials(s, folder);
+    int refusal;
 
+    if (err == 0)
+        err = advertised_endpoints(s, &endpoints);
+    refusal = err < 0 ? err : try_credentials(s, folder, endpoints);
     if (err == 0 && refusal < 0 && strcmp(endpoints, given_endpoints(s)) != 0) {
         refusal = try_credentials(s, folder, given_endpoints(s));
         if (refusal == 0 || endpoints[0] == '\0')

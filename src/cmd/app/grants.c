@@ -1,6 +1,7 @@
 /* Collects the permissions of an application. */
 #include "internal.h"
 
+#include "chorad/codec.h"
 #include "chorad/host_identity.h"
 
 #include <string.h>
@@ -11,6 +12,18 @@ bool app_is_application(const char *user, const struct admin_names *roles)
 
     return strcmp(user, "root") != 0 && !admin_names_have(roles, "root") &&
            !host_identity_parse(user, host);
+}
+
+bool app_is_requested(const struct flag_list *prefixes,
+                      const Authpb__Permission *permission)
+{
+    struct bytes key = codec_bytes(permission->key);
+
+    for (size_t i = 0; i < prefixes->count; i++)
+        if (admin_is_prefix(permission) &&
+            bytes_cmp(key, bytes_of_string(prefixes->items[i])) == 0)
+            return true;
+    return false;
 }
 
 int app_read_grants(struct app_session *s, const struct admin_names *roles,

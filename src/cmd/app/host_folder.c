@@ -97,15 +97,6 @@ int app_host_refuse_links(struct app_session *s, const char *path)
     return 0;
 }
 
-const char *app_host_relative_path(struct app_session *s,
-                                   const struct app_folder *folder)
-{
-    return path_below(s, nonempty_variable(APP_DIR_VARIABLE), folder->dir) !=
-                   NULL
-               ? path_below(s, ".", folder->dir)
-               : NULL;
-}
-
 const char *app_host_endpoints(const struct app_session *s)
 {
     return flag_is_given(s->connection_options->endpoints)

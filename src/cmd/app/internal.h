@@ -49,6 +49,7 @@ struct app_folder {
     const char *password; /* NULL: none */
     bool has_certificate;
     struct certificate_record certificate;
+    size_t ca_count; /* set by app_folder_finish */
     /* Set by app_folder_finish if the folder has the host's endpoints instead of these. */
     const char *container_endpoints;
 };
@@ -65,16 +66,24 @@ int app_folder_set_password(struct app_session *s, struct app_folder *folder,
 /* Writes the other files, and checks that the cluster accepts the credentials. */
 int app_folder_finish(struct app_session *s, struct app_folder *folder);
 
+/* ---- env_script.c ---- */
+
+struct app_script {
+    const char *id; /* random letters and digits */
+    const char *user;
+    bool has_ca;
+    bool has_certificate;
+    bool has_password;
+};
+/* Appends the text of etcdctl.env. */
+void app_compose_script(struct buf *out, const struct app_script *script);
+
 /* ---- host_folder.c: a folder that a container writes for its host ---- */
 
 /* Sets *out to the folder for a command without --out. */
 int app_host_default_folder(struct app_session *s, const char **out);
 /* ERR_INVALID if `path` is, or leads through, a symbolic link in the host's directory. */
 int app_host_refuse_links(struct app_session *s, const char *path);
-/* Returns the path of an existing folder of the host, relative to the working directory. NULL
- * for any other folder. */
-const char *app_host_relative_path(struct app_session *s,
-                                   const struct app_folder *folder);
 /* Returns the addresses at which the host reaches the members, with commas, or NULL. */
 const char *app_host_endpoints(const struct app_session *s);
 /* Makes the host's user the owner of a folder of the host. Warns of a failure. */
@@ -91,5 +100,25 @@ struct app_grants {
 int app_read_grants(struct app_session *s, const struct admin_names *roles,
                     struct app_grants *out);
 bool app_is_application(const char *user, const struct admin_names *roles);
+/* Returns whether the permission is for one of the prefixes. */
+bool app_is_requested(const struct flag_list *prefixes,
+                      const Authpb__Permission *permission);
+
+/* ---- caution.c ---- */
+
+/* Prints a warning as app_warn does, but leaves the exit status as it is. It is for a command
+ * that has done what was typed, which may not be what was meant. */
+void app_caution(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* ---- overlap.c ---- */
+
+struct app_request {
+    const struct flag_list *prefixes;
+    bool read_only;
+    bool has_limit;
+};
+/* Call it after the prefixes are granted. It only calls app_caution, also after a failure. */
+void app_check_prefixes(struct app_session *s,
+                        const struct app_request *request);
 
 #endif

@@ -12,6 +12,7 @@
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 const struct flag issuer_flags[] = {
     {"out", FLAG_IN(issuer_options, out), "DIR", NULL,
@@ -91,6 +92,7 @@ int issuer_open(struct issuer *is, struct app_session *s,
     err = certs_read_client_ca(ca_dir, &is->ca, &s->msg);
     if (err < 0)
         return err_wrap(&s->msg, err, "cannot read the CA; run this as root");
+    is->ca_until_s = certs_ca_until_s(&is->ca);
     return pki_check_client_name(s->name, &s->msg);
 }
 
@@ -164,19 +166,32 @@ bool issuer_has_usable_certificate(const struct issuer *is)
            pki_is_signed_pair(is->folder.dir, "client", &is->ca);
 }
 
+void issuer_print_readmission(const struct issuer *is)
+{
+    const struct app_session *s = is->s;
+
+    if (s->credentials.has_certificate &&
+        !admin_has_valid_record(&s->credentials))
+        (void)printf("It was revoked, and now has access again. To end that, "
+                     "run \"chorad app revoke %s\".\n",
+                     s->shown);
+}
+
 void issuer_print_folder(const struct issuer *is)
 {
     struct app_session *s = is->s;
     const struct app_folder *folder = &is->folder;
     const char *dir = arena_take_string(
         &s->arena, quote_shell_text(bytes_of_string(folder->dir)));
+    int64_t until_s = (int64_t)folder->certificate.until_s;
     char until[UTC_TEXT_SIZE];
 
     (void)printf("The folder %s %s ", dir,
                  is->has_issued ? "now has" : "still has");
     if (folder->has_certificate)
         (void)printf("its certificate, valid until %.10s%s",
-                     utc_format(until, (int64_t)folder->certificate.until_s),
+                     utc_format(until, is->has_ca ? MIN(until_s, is->ca_until_s)
+                                                  : until_s),
                      folder->password != NULL ? ", and " : "");
     (void)printf(
         "%s. Copy it to the application, and keep it secret.\n"
@@ -188,4 +203,7 @@ void issuer_print_folder(const struct issuer *is)
         (void)printf("Its endpoints are for the host. A container on the "
                      "members' network uses %s instead.\n",
                      folder->container_endpoints);
+    certs_print_split_cas(folder->ca_count);
+    if (is->has_ca)
+        certs_warn_of_ca_expiry(is->ca_until_s, until_s);
 }

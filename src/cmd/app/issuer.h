@@ -26,6 +26,7 @@ struct issuer {
     bool has_ca;
     struct tls_pair ca;
     int64_t lifetime_s;
+    int64_t ca_until_s;
     bool is_gateway;
     bool has_created;
     bool has_issued;
@@ -47,6 +48,8 @@ int issuer_issue_certificate(struct issuer *is);
 /* Sets a new password, and creates the user if it is missing. */
 int issuer_issue_password(struct issuer *is);
 
+/* Prints a note if the new credentials end a revocation. */
+void issuer_print_readmission(const struct issuer *is);
 /* Prints what the folder has, and how to try it. */
 void issuer_print_folder(const struct issuer *is);
 

@@ -35,9 +35,6 @@ static int renew_credentials(struct issuer *is)
 static int renew_application(struct app_session *s)
 {
     const struct app_renew_options *options = s->options;
-    bool was_revoked = s->credentials.has_certificate &&
-                       certificate_is_revoked(&s->credentials.certificate,
-                                              s->credentials.revocation);
     struct issuer is;
     int err = issuer_open(&is, s, &options->issuer);
 
@@ -55,14 +52,15 @@ static int renew_application(struct app_session *s)
         renews_password(&is)
             ? "Its old password no longer works."
             : "Certificates that are not revoked work until they expire.");
-    if (was_revoked)
-        (void)printf("It was revoked, and now has access again. To end that, "
-                     "run \"chorad app revoke %s\".\n",
-                     s->shown);
+    issuer_print_readmission(&is);
     issuer_print_folder(&is);
     if (issuer_needs_password(&is) && is.folder.password == NULL)
-        (void)puts("Its password is unchanged, so add the file \"password\" "
-                   "from its old folder.");
+        app_caution(
+            "the folder is incomplete, because only the application has its "
+            "password. "
+            "That password is unchanged, so add the file \"password\" from its "
+            "old folder. "
+            "If that is lost, run the command again with --new-password.");
     if (!app_is_application(s->name, &s->user_roles))
         app_warn(s,
                  "%s is an administrator, so these credentials give full "
@@ -98,7 +96,8 @@ static const char app_renew_help[] =
     "certificate\n"
     "works until it expires or is revoked. An old password works until the\n"
     "command issues a new one. After a leak, run \"chorad app revoke\" first.\n"
-    "Exit status: 0 success, 1 failure, 3 the command has printed a warning.";
+    "Exit status: 0 success, 1 failure, 3 the command has printed a warning.\n"
+    "A warning of a missing password or of the CA's expiry does not count.";
 
 const struct command app_renew_command = {
     .name = "app renew",

@@ -65,6 +65,16 @@ static bool confirm_revocation(struct app_session *s)
     return !s->is_incomplete;
 }
 
+/* A revocation of a misspelled name looks like that of a removed application. */
+static void caution_of_missing_user(const struct app_session *s)
+{
+    if (!s->has_user)
+        app_caution(
+            "there is no user %s. Unless it was removed earlier, check the "
+            "spelling with \"chorad app list\".",
+            s->shown);
+}
+
 static int revoke_application(struct app_session *s)
 {
     bool is_known = is_known_name(s);
@@ -72,15 +82,20 @@ static int revoke_application(struct app_session *s)
 
     if (err < 0)
         return err_wrap(&s->msg, err, "cannot revoke %s", s->shown);
-    if (!is_known)
+    if (is_known)
+        caution_of_missing_user(s);
+    else
         app_warn(s,
                  "there is no user %s, so check the spelling with \"chorad app "
                  "list\". "
                  "Certificates with that name are revoked nevertheless.",
                  s->shown);
     if (confirm_revocation(s))
-        (void)printf("All certificates, passwords and logins of %s are "
-                     "revoked, on all members.\n",
+        (void)printf(s->has_user
+                         ? "All certificates, passwords and logins of %s are "
+                           "revoked, on all members.\n"
+                         : "Any certificate with the name %s is refused on all "
+                           "members.\n",
                      s->shown);
     if (s->has_user)
         (void)printf("To issue new credentials, run: chorad app renew %s\n",
@@ -103,6 +118,7 @@ static int check_revocation(struct app_session *s)
                        "the cluster has no revocation of %s; to make one, run "
                        "the command without --check",
                        s->shown);
+    caution_of_missing_user(s);
     if (confirm_revocation(s))
         (void)printf(
             "The revocation of %s from %s is in force on all members.\n",
@@ -185,6 +201,32 @@ static int delete_application(struct app_session *s, const char **sharer)
     return err;
 }
 
+/* A repeated removal succeeds, but claims only what this run has deleted. */
+static void print_removal(struct app_session *s, bool has_deleted_role)
+{
+    bool is_confirmed;
+
+    caution_of_missing_user(s);
+    is_confirmed = confirm_revocation(s);
+    if (s->has_user) {
+        (void)printf("The user %s is deleted%s. Its keys stay.\n", s->shown,
+                     is_confirmed
+                         ? ", and its credentials are revoked on all members"
+                         : "");
+        return;
+    }
+    if (has_deleted_role)
+        (void)printf("Deleted the role %s, which no user had. Its keys stay.",
+                     s->shown);
+    else
+        (void)printf("There was no user to delete.");
+    if (is_confirmed)
+        (void)printf(
+            " Any certificate with the name %s is refused on all members.",
+            s->shown);
+    (void)putchar('\n');
+}
+
 static int remove_application(struct app_session *s)
 {
     const char *sharer = NULL;
@@ -205,10 +247,7 @@ static int remove_application(struct app_session *s)
         err = delete_application(s, &sharer);
     if (err < 0)
         return err_wrap(&s->msg, err, "cannot remove %s", s->shown);
-    (void)printf("The user %s is deleted%s. Its keys stay.\n", s->shown,
-                 confirm_revocation(s)
-                     ? ", and its credentials are revoked on all members"
-                     : "");
+    print_removal(s, sharer == NULL && admin_names_have(&s->roles, s->name));
     if (sharer != NULL)
         (void)printf("The role %s stays, because the user %s has it.\n",
                      s->shown, sharer);

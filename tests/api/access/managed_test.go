@@ -224,9 +224,8 @@ func TestAddListRenewRemove(t *testing.T) {
 	moved.etcdctl(t, "get", "/b c/key").Expect(t, 0, "value")
 	renewed.etcdctl(t, "get", "/b c/key").Expect(t, 0, "value")
 
-	for range 2 {
-		app(h, "remove", "app").Expect(t, 0, "Its keys stay")
-	}
+	app(h, "remove", "app").Expect(t, 0, "is deleted.*Its keys stay")
+	app(h, "remove", "app").Expect(t, 0, "no user to delete")
 	_ = requireRefused(h, renewed.tls(t, "client"))
 	h.Etcdctl("get", "/b c/key").Expect(t, 0, "value")
 	h.Etcdctl("role", "list").Expect(t, 0, `^revoked-client:app:\d+\nroot\nspace-limit`)
