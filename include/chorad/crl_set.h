@@ -9,6 +9,8 @@
 #include "chorad/base/err.h"
 #include "chorad/base/mem.h"
 
+#define CRL_FILE_BYTES_MAX ((size_t)64 << 20)
+
 struct crl_set;
 
 struct crl_set *crl_set_new(void);

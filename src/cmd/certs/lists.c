@@ -12,8 +12,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define LIST_BYTES_MAX ((size_t)64 << 20)
-
 static bool is_named_as_list(const char *path)
 {
     const char *extension = strrchr(path, '.');
@@ -36,7 +34,7 @@ int certs_add_file(struct crl_set *lists, const char *path, bool *is_list,
     *is_list = false;
     if (stat(path, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size == 0)
         return 0;
-    err = file_read(path, LIST_BYTES_MAX, &data, msg);
+    err = file_read(path, CRL_FILE_BYTES_MAX, &data, msg);
     if (err == 0 && data.len > 0) {
         const struct bytes content = bytes_of(data.data, data.len);
 
@@ -98,7 +96,7 @@ static int add_configured_list(struct crl_set *lists,
 
     if (tls->crl_file[0] == '\0')
         return 0;
-    err = file_read(tls->crl_file, LIST_BYTES_MAX, &data, msg);
+    err = file_read(tls->crl_file, CRL_FILE_BYTES_MAX, &data, msg);
     if (err == 0)
         err = crl_set_add_lists(lists, tls->crl_file,
                                 bytes_of(data.data, data.len), msg);
