@@ -134,14 +134,13 @@ static int add_lists_of_member(struct crl_set *lists,
                : add_configured_list(lists, &member->config.peer_tls, ca, msg);
 }
 
-/* A host that was set up with --dir has its settings beside the directory of its CA. */
+/* A managed host's --dir contains the directory of its CA. */
 static struct member_settings *find_member_of_ca(const char *ca_dir)
 {
     char *path = realpath(ca_dir, NULL);
     const char *parent = path != NULL ? dirname(path) : NULL;
     struct member_settings *member =
-        parent != NULL && managed_file_exists(ca_dir, MANAGED_HOST) &&
-                certs_has_file(parent, "chorad", "env")
+        parent != NULL && managed_file_exists(ca_dir, MANAGED_HOST)
             ? member_settings_find(parent)
             : NULL;
 
