@@ -259,7 +259,8 @@ void doctor_collect_host(struct tool_connection *connection, const char *dir,
     if (is_system)
         env_list_set(&host.variables, "ETCD_DATA_DIR",
                      DEFAULT_SERVICE_DATA_DIR);
-    env_file_parse(bytes_of(host.text.data, host.text.len), &host.variables);
+    (void)next_start_read(bytes_of(host.text.data, host.text.len),
+                          host.has_service, &host.variables, NULL);
     examine_host(&host, err, cluster);
     env_list_close(&host.variables);
     buf_close(&host.text);

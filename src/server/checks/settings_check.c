@@ -79,9 +79,9 @@ static bool examine_own_settings(struct bytes text)
     struct errmsg mistake = {""};
     struct errmsg msg = {""};
     struct config config;
-    bool is_valid;
+    bool is_valid = next_start_read(text, own_settings.is_for_systemd,
+                                    &variables, &msg) == 0;
 
-    env_file_parse(text, &variables);
     describe_changes(&variables);
     for (size_t i = 0; i < own_settings.inherited.count; i++) {
         const struct env_entry *entry = &own_settings.inherited.items[i];
@@ -89,7 +89,7 @@ static bool examine_own_settings(struct bytes text)
         if (env_list_get(&variables, entry->name) == NULL)
             env_list_set(&variables, entry->name, entry->value);
     }
-    is_valid = next_start_load(&variables, &config, &msg) == 0;
+    is_valid &= next_start_load(&variables, &config, &msg) == 0;
     /* With an emptied file, a managed member would start, but as another server. */
     is_valid &=
         config.cluster_dir[0] != '\0' ||
@@ -128,8 +128,13 @@ static void check_own_settings(void)
  * taken from the file and not from the environment, in which a shell may have expanded them. */
 static bool note_startup_variables(void)
 {
-    int err = env_file_read(own_settings.path, &own_settings.at_startup, NULL);
+    struct buf text = {0};
+    int err = read_own_settings(&text);
 
+    (void)next_start_read(bytes_of(text.data, text.len),
+                          own_settings.is_for_systemd, &own_settings.at_startup,
+                          NULL);
+    buf_close(&text);
     for (char **entry = environ; *entry != NULL; entry++) {
         char *name = mem_printf("%.*s", (int)strcspn(*entry, "="), *entry);
 
@@ -139,7 +144,7 @@ static bool note_startup_variables(void)
                          strchr(*entry, '=') + 1);
         free(name);
     }
-    return err == 0 || err == ERR_NOTFOUND;
+    return err == 0;
 }
 
 /* A YAML file can be a pipe, which cannot be read again. */

@@ -87,7 +87,7 @@ run_systemctl() {
             >>"$state/service.log" 2>&1 </dev/null &
         ;;
     'restart chorad') stop_service; start_service ;;
-    'kill --signal HUP chorad') kill -HUP "$(<"$state/service.pid")" ;;
+    'reload chorad' | 'kill --signal HUP chorad') kill -HUP "$(<"$state/service.pid")" ;;
     daemon-reload | 'reset-failed chorad' | 'enable chorad' | 'disable chorad') ;;
     *) fail "the stand-in does not support: $*" ;;
     esac
