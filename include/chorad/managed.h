@@ -122,11 +122,18 @@ int managed_create_cas(const char *dir, struct errmsg *msg);
  * addresses. */
 int managed_issue(const char *dir, const struct managed_host *host,
                   const struct tls_list *hosts, struct errmsg *msg);
+/* The member's --client-crl-file and --peer-crl-file, or "". */
+struct managed_lists {
+    const char *client;
+    const char *peer;
+};
 /* Renews, and logs, each certificate that has passed half of its lifetime, is not yet valid,
  * has another CA's signature, or lacks one of `hosts`. No name is ever removed, because
- * clients may still use it. Tries all, and returns the last error. */
+ * clients may still use it. One that may be on a list also gets a new key. Tries all, and
+ * returns the last error. */
 int managed_renew(const char *dir, const struct managed_host *host,
-                  const struct tls_list *hosts, struct errmsg *msg);
+                  const struct tls_list *hosts, struct managed_lists lists,
+                  struct errmsg *msg);
 
 /* ---- the copy of the cluster's records, which outlasts the data ---- */
 

@@ -9,6 +9,7 @@
 #include "chorad/base/url_compare.h"
 #include "chorad/client.h"
 #include "chorad/config.h"
+#include "cmd/member_settings.h"
 #include "rpc_auth.pb-c.h"
 
 #include <netdb.h>
@@ -28,6 +29,7 @@ struct move {
     struct managed_host old;
     struct managed_host host;
     struct tls_list names; /* the new address, then further names */
+    struct managed_lists lists;
     struct url_list peer_urls;
     struct url_list endpoints;
     bool
@@ -150,7 +152,8 @@ static int move_own_files(struct move *move, struct errmsg *msg)
     if (err == 0)
         err = site_enter(site, msg);
     if (err == 0)
-        err = managed_renew(site->dir, &move->host, &move->names, msg);
+        err = managed_renew(site->dir, &move->host, &move->names, move->lists,
+                            msg);
     if (err == 0)
         err = managed_host_write(site->dir, &move->host, msg);
     return err;
@@ -284,6 +287,20 @@ static int announce_move(struct move *move, struct errmsg *msg)
     return err;
 }
 
+static int move_with_lists(struct move *move, struct errmsg *msg)
+{
+    struct member_settings *member = member_settings_find(move->site.root);
+    int err;
+
+    move->lists = (struct managed_lists){"", ""};
+    if (member != NULL && member_settings_check(member, NULL) == 0)
+        move->lists = (struct managed_lists){member->config.client_tls.crl_file,
+                                             member->config.peer_tls.crl_file};
+    err = move_own_files(move, msg);
+    member_settings_free(member);
+    return err;
+}
+
 static int move_member(struct move *move, struct errmsg *msg)
 {
     int err = site_lock(&move->site, msg);
@@ -298,7 +315,7 @@ static int move_member(struct move *move, struct errmsg *msg)
     if (err == 0)
         err = check_new_address(move, msg);
     if (err == 0)
-        err = move_own_files(move, msg);
+        err = move_with_lists(move, msg);
     if (err < 0)
         return err;
     err = announce_move(move, msg);

@@ -32,7 +32,10 @@ static void warn_rarely(uint64_t *due_ns, const char *text,
 void host_renew_certificates(struct host_tasks *tasks)
 {
     struct errmsg msg = {""};
-    int err = managed_renew(tasks->dir, &tasks->host, &tasks->names, &msg);
+    const struct managed_lists lists = {tasks->config->client_tls.crl_file,
+                                        tasks->config->peer_tls.crl_file};
+    int err =
+        managed_renew(tasks->dir, &tasks->host, &tasks->names, lists, &msg);
 
     /* A read-only directory is reported before a renewal needs to write to
      * it. */
