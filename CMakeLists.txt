@@ -73,9 +73,10 @@ chorad_group(state)
 chorad_module(lease store proto base)
 chorad_module(cluster store raft json base PkgConfig::OPENSSL)
 chorad_module(alarm store proto base)
-chorad_module(credentials base HEADERS chorad/credentials.h chorad/certificate_table.h)
+chorad_module(credentials base
+  HEADERS chorad/credentials.h chorad/certificate_table.h chorad/refusals.h chorad/restriction.h)
 chorad_module(auth credentials store json base PkgConfig::OPENSSL PkgConfig::CRYPT
-  HEADERS chorad/auth.h chorad/token_lists.h chorad/token_rules.h)
+  HEADERS chorad/auth.h chorad/auth_notes.h chorad/token_lists.h chorad/token_rules.h)
 chorad_module(request lease auth cluster raft codec)
 chorad_module(query request mvcc HEADERS chorad/query.h state/query/encode.h
   state/query/txn_remainders.h state/query/view.h)
@@ -100,7 +101,7 @@ chorad_module(admin client cluster space proto)
 chorad_module(host_identity)
 chorad_module(managed host_identity admin pki auth json
   HEADERS chorad/managed.h chorad/managed_admin.h chorad/managed_rotation.h)
-chorad_module(doctor host_identity quota_fit json base m)
+chorad_module(doctor credentials host_identity quota_fit json base m)
 chorad_module(member_status doctor)
 chorad_module(filter base PkgConfig::ZSTD DIR backup/filter)
 chorad_module(objstore curl_client json base PkgConfig::OPENSSL PkgConfig::EXPAT
@@ -157,7 +158,7 @@ chorad_group(api)
 chorad_module(services_call grpc trace node DIR services/call
   HEADERS services/call.h services/access.h services/closed.h services/config.h
     services/service_limits.h services/phases.h services/access_guard.h
-    services/report.h services/recent_use.h)
+    services/report.h services/recent_use.h services/refusals.h)
 chorad_module(services_trace services_call DIR services/trace HEADERS services/spans.h)
 chorad_module(services_changes services_call DIR services/changes
   HEADERS services/changes.h services/range_index.h)

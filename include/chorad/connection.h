@@ -186,6 +186,9 @@ extern const struct connection_protocol connection_by_first_bytes;
 #define CERTIFICATE_CHECK_EVERY_S 10
 struct certificate_check {
     tls_check_cb run;
+    /* Is called for each client whose certificate is refused. It may be NULL. */
+    void (*refused)(void *arg, enum tls_refusal refusal,
+                    const struct tls_identity *names, struct bytes address);
     void *arg;
     const _Atomic uint64_t *changes; /* the same for all ports */
 };

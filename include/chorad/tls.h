@@ -259,6 +259,20 @@ struct tls_identity {
  * handshake that failed because of a disallowed name or a revocation. */
 const struct tls_identity *tls_identity(const struct tls_session *session);
 
+/* Why a server's handshake has refused a client's certificate. */
+enum tls_refusal {
+    TLS_NOT_REFUSED,
+    TLS_REFUSED_UNTRUSTED, /* no valid CA has signed it, so its names prove nothing */
+    TLS_REFUSED_EXPIRED,
+    TLS_REFUSED_EARLY,
+    TLS_REFUSED_NAME,
+    TLS_REFUSED_BY_CRL,
+    TLS_REFUSED_BY_CHECK,
+};
+/* Unless the result is TLS_NOT_REFUSED, sets *names, which the session owns. */
+enum tls_refusal tls_refusal(const struct tls_session *session,
+                             const struct tls_identity **names);
+
 /* Makes the handshake refuse a certificate as revoked if `check` returns an error. A resumed
  * session is not checked. */
 typedef int (*tls_check_cb)(void *arg, const struct tls_identity *identity,

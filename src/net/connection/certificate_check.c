@@ -12,6 +12,16 @@ static bool has_checked_certificate(const struct connection *c)
            tls_identity(c->secure->session) != NULL;
 }
 
+void certificate_check_report(struct connection *c,
+                              const struct certificate_check *check,
+                              enum tls_refusal refusal,
+                              const struct tls_identity *names)
+{
+    if (check != NULL && check->refused != NULL && refusal != TLS_NOT_REFUSED)
+        check->refused(check->arg, refusal, names,
+                       peer_without_port(connection_peer(c)));
+}
+
 static void check_client(struct connection *c)
 {
     struct secure *s = c->secure;
@@ -23,6 +33,8 @@ static void check_client(struct connection *c)
         check->run(check->arg, tls_identity(s->session), &msg) == 0)
         return;
     refusal_log_recheck(c, s->session, msg.text);
+    certificate_check_report(c, check, TLS_REFUSED_BY_CHECK,
+                             tls_identity(s->session));
     connection_abort(c);
 }
 

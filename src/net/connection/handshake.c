@@ -135,7 +135,12 @@ static void free_handshake(struct handshake *h)
 
 static void refuse_client(struct handshake *h, const char *reason)
 {
+    const struct tls_identity *names = NULL;
+    enum tls_refusal refusal =
+        h->session != NULL ? tls_refusal(h->session, &names) : TLS_NOT_REFUSED;
+
     h->refused = true;
+    certificate_check_report(h->connection, h->settings->check, refusal, names);
     refusal_log(h->connection, h->session, reason);
     connection_finish(h->connection);
 }

@@ -276,6 +276,11 @@ struct pool *handshake_pool_open(void);
 
 /* Call it after secure_open. It may abort the connection. */
 void certificate_check_begin(struct connection *connection);
+/* Passes a refusal to `check`, which may be NULL. */
+void certificate_check_report(struct connection *connection,
+                              const struct certificate_check *check,
+                              enum tls_refusal refusal,
+                              const struct tls_identity *names);
 
 /* ---- event_loop.c: the loop of a shard ------------------------------------- */
 

@@ -224,6 +224,8 @@ struct tls_session {
     char *host; /* the dialed host; NULL on the server side */
     int64_t now_s;
     struct tls_identity *identity;
+    struct tls_identity *unverified; /* of a client whose chain has failed */
+    enum tls_refusal refusal;
     tls_check_cb check; /* may be NULL */
     void *check_arg;
     char *reason;

@@ -171,6 +171,7 @@ void tls_session_close(struct tls_session *session)
     SSL_free(session->ssl);
     context_unref(session->context);
     identity_free(session->identity);
+    identity_free(session->unverified);
     free(session->host);
     free(session->reason);
     free(session);

@@ -99,6 +99,40 @@ static int check_revoked(X509_STORE_CTX *ctx, const struct context *context,
 
 /* ---- in the handshake ---------------------------------------------------- */
 
+/* A wrong date may be reported before the signature has been checked. The date is the only
+ * fault if the chain is valid at the nearest time at which the certificate is. */
+static enum tls_refusal classify_failed_chain(X509_STORE_CTX *ctx,
+                                              struct tls_validity validity,
+                                              int64_t now_s)
+{
+    bool is_early = now_s < validity.from_s;
+    const struct chain_query query = {
+        .store = X509_STORE_CTX_get0_store(ctx),
+        .leaf = X509_STORE_CTX_get0_cert(ctx),
+        .presented = X509_STORE_CTX_get0_untrusted(ctx),
+        .use = XKU_SSL_CLIENT,
+        .now_s = is_early ? validity.from_s : validity.until_s - 1,
+    };
+    struct chain_result result;
+
+    if (X509_STORE_CTX_get_error(ctx) != X509_V_ERR_CERT_HAS_EXPIRED ||
+        (!is_early && now_s < validity.until_s))
+        return TLS_REFUSED_UNTRUSTED;
+    chain_find(&query, &result);
+    if (result.chain == NULL)
+        return TLS_REFUSED_UNTRUSTED;
+    sk_X509_pop_free(result.chain, X509_free);
+    return is_early ? TLS_REFUSED_EARLY : TLS_REFUSED_EXPIRED;
+}
+
+enum tls_refusal tls_refusal(const struct tls_session *session,
+                             const struct tls_identity **names)
+{
+    *names =
+        session->unverified != NULL ? session->unverified : session->identity;
+    return session->refusal;
+}
+
 /* Verifies the host name and the chain, and sets the session's identity. */
 static int check_identity(X509_STORE_CTX *ctx, struct tls_session *session,
                           struct errmsg *msg)
@@ -119,7 +153,11 @@ static int check_identity(X509_STORE_CTX *ctx, struct tls_session *session,
     if (err == 0)
         err = check_chain(ctx, session, session->context, session->now_s, msg);
     if (err < 0) {
-        identity_free(identity);
+        if (session->host == NULL)
+            session->refusal =
+                classify_failed_chain(ctx, identity->validity, session->now_s);
+        identity_free(session->unverified);
+        session->unverified = identity;
         return err_wrap(msg, err, "tls: failed to verify certificate");
     }
     /* Set the identity before the allowed names and the CRLs are checked, so
@@ -154,12 +192,17 @@ int verify_peer(X509_STORE_CTX *ctx, void *arg)
         (void)err_set(&msg, ERR_INVALID,
                       "client certificate authentication failed");
         err = refuse_as(ctx, X509_V_ERR_CERT_REJECTED);
+        session->refusal = TLS_REFUSED_NAME;
     }
-    if (err == 0)
-        err = check_revoked(ctx, context, &msg);
+    if (err == 0 && check_revoked(ctx, context, &msg) < 0) {
+        err = ERR_INVALID;
+        session->refusal = TLS_REFUSED_BY_CRL;
+    }
     if (err == 0 && session->check != NULL &&
-        session->check(session->check_arg, session->identity, &msg) < 0)
+        session->check(session->check_arg, session->identity, &msg) < 0) {
         err = refuse_as(ctx, X509_V_ERR_CERT_REVOKED);
+        session->refusal = TLS_REFUSED_BY_CHECK;
+    }
     if (err == 0)
         return 1;
     session_set_reason(session, msg.text);

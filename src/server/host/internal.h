@@ -30,9 +30,19 @@ struct membership_view {
     struct buf endpoints;   /* the client URLs of the voters */
     struct buf revocations; /* the text of that file */
     struct buf records;     /* likewise */
+    struct buf deleted;     /* as from auth_list_deleted_roles */
     uint64_t restored_term; /* 0: the cluster has never been restored */
     uint64_t learner_id;    /* 0: this member votes */
     bool was_dialed;
+};
+
+/* Lists as in chorad/credentials.h; see deleted_roles.c. */
+struct deleted_roles {
+    bool is_loaded;
+    struct buf saved;     /* what the file had after the last check */
+    struct buf found;     /* for the member to add to its list */
+    struct buf dismissed; /* for the member to drop */
+    struct buf at_stop;   /* the member's last list; the check never uses it */
 };
 
 struct host_tasks {
@@ -54,6 +64,7 @@ struct host_tasks {
     struct host_job check;
     uint64_t check_due_ns;
     struct membership_view view;
+    struct deleted_roles deleted;
     uint64_t renew_warning_ns;
     uint64_t host_warning_ns;
     uint64_t peers_warning_ns;
@@ -87,6 +98,17 @@ int host_open_admin(struct host_tasks *tasks, struct admin **out,
 void host_view_records(struct node *node, struct membership_view *view);
 /* Writes them to the cluster directory. Blocks. */
 int host_copy_records(struct host_tasks *tasks, struct errmsg *msg);
+
+/* ---- deleted_roles.c ---- */
+
+/* Applies the check's changes to the member's list, and appends that to `view`. Call it on the
+ * loop, while the check is not running. */
+void host_view_deleted_roles(struct host_tasks *tasks, struct buf *view);
+/* Writes `view` and the found roles to the cluster directory. Blocks. */
+int host_save_deleted_roles(struct host_tasks *tasks, const struct buf *view,
+                            struct errmsg *msg);
+/* Saves `at_stop`, after the last check. Blocks. */
+void host_close_deleted_roles(struct host_tasks *tasks);
 
 /* ---- join_settings.c ---- */
 

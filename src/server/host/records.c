@@ -1,7 +1,8 @@
 /* Keeps the host's copy of the cluster's records (chorad/credentials.h) current. If a restore
  * or a recovery has lost some, it returns them to the cluster first.
  *
- * A record that disappears at any other time was deleted on purpose. The copy has the Raft
+ * A record that disappears at any other time was deleted by an administrator or a tool, and is
+ * only reported. The copy has the Raft
  * term of a restored cluster, because the next restore makes that term leap. */
 #include "internal.h"
 
@@ -9,6 +10,7 @@
 #include "chorad/base/log.h"
 #include "chorad/client.h"
 #include "chorad/managed_admin.h"
+#include "chorad/restriction.h"
 
 #include <inttypes.h>
 
@@ -33,7 +35,7 @@ void host_view_records(struct node *node, struct membership_view *view)
                            &view->records);
 }
 
-static bool was_restored_since(struct bytes copy, uint64_t term)
+static uint64_t term_of_copy(struct bytes copy)
 {
     const struct bytes start = bytes_of_string(TERM_LINE);
     uint64_t copied = 0;
@@ -44,17 +46,22 @@ static bool was_restored_since(struct bytes copy, uint64_t term)
             decimal_parse(bytes_of(line.data + start.len, line.len - start.len),
                           &copied))
             break;
-    return term > copied && term - copied >= TERM_LEAP_MIN;
+    return copied;
 }
 
-static bool view_lacks_records(const struct membership_view *view,
-                               struct bytes copy)
+static bool is_term_leap(uint64_t from, uint64_t to)
+{
+    return to > from && to - from >= TERM_LEAP_MIN;
+}
+
+/* Appends the records of the copy that the cluster lacks. */
+static void find_lacking_records(const struct membership_view *view,
+                                 struct bytes copy, struct buf *out)
 {
     struct buf present = {0};
     struct buf missing = {0};
     struct bytes rest;
     struct bytes role;
-    bool lacks = false;
 
     buf_append(&present, view->revocations.data, view->revocations.len);
     buf_append(&present, view->records.data, view->records.len);
@@ -62,10 +69,34 @@ static bool view_lacks_records(const struct membership_view *view,
                              &missing);
     rest = bytes_of(missing.data, missing.len);
     while (record_list_next(&rest, &role))
-        lacks |= !bytes_has_prefix(role, bytes_of_string(TERM_LINE));
+        if (!bytes_has_prefix(role, bytes_of_string(TERM_LINE)))
+            record_list_add(out, role);
     buf_close(&present);
     buf_close(&missing);
-    return lacks;
+}
+
+/* Spares the usual check a search whose time grows with the square of the records. */
+static bool is_copy_of_view(const struct membership_view *view,
+                            struct bytes copy)
+{
+    size_t split = view->revocations.len;
+
+    return copy.len == 0 ||
+           (copy.len == split + view->records.len &&
+            bytes_has_prefix(copy, bytes_of(view->revocations.data, split)) &&
+            bytes_cmp(bytes_of(copy.data + split, copy.len - split),
+                      bytes_of(view->records.data, view->records.len)) == 0);
+}
+
+static void add_restrictions(struct buf *to, const struct buf *records)
+{
+    struct bytes rest = bytes_of(records->data, records->len);
+    struct restriction restriction;
+    struct bytes role;
+
+    while (record_list_next(&rest, &role))
+        if (restriction_parse_role(role, &restriction))
+            record_list_add(to, role);
 }
 
 /* ERR_AGAIN: the cluster has changed, so the view is outdated. */
@@ -134,20 +165,35 @@ int host_copy_records(struct host_tasks *tasks, struct errmsg *msg)
 {
     const struct membership_view *view = &tasks->view;
     struct buf text = {0};
+    struct buf lacking = {0};
     struct bytes copy;
+    struct errmsg save_msg = {""};
+    uint64_t copied_term;
+    int save_err;
     int err = 0;
 
     /* A file that cannot be read is replaced below. */
     (void)managed_read_revocations(tasks->dir, &text, NULL);
     copy = bytes_of(text.data, text.len);
-    if (was_restored_since(copy, view->restored_term) &&
-        view_lacks_records(view, copy))
+    copied_term = term_of_copy(copy);
+    if (!is_copy_of_view(view, copy))
+        find_lacking_records(view, copy, &lacking);
+    /* The term leaps back if this host has abandoned its restore. Its copy is then that of
+     * another cluster. */
+    if (is_term_leap(copied_term, view->restored_term) && lacking.len > 0)
         err = return_lost_records(tasks, copy, msg);
+    else if (!is_term_leap(view->restored_term, copied_term))
+        add_restrictions(&tasks->deleted.found, &lacking);
+    buf_close(&lacking);
     buf_close(&text);
+    /* This precedes the update of the copy, but must not prevent it. */
+    save_err = host_save_deleted_roles(tasks, &view->deleted, &save_msg);
     if (err == 0)
         err = update_copy(tasks->dir, MANAGED_REVOCATIONS, &view->revocations,
                           msg);
     if (err == 0)
         err = update_copy(tasks->dir, MANAGED_RECORDS, &view->records, msg);
+    if (err == 0 && save_err < 0)
+        return err_set(msg, save_err, "%s", save_msg.text);
     return err == ERR_AGAIN ? 0 : err;
 }

@@ -2,6 +2,7 @@
  * cluster directory. */
 #include "internal.h"
 
+#include "chorad/auth_notes.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
@@ -59,6 +60,7 @@ static void close_view(struct host_tasks *tasks)
     buf_close(&tasks->view.endpoints);
     buf_close(&tasks->view.revocations);
     buf_close(&tasks->view.records);
+    buf_close(&tasks->view.deleted);
 }
 
 static bool texts_differ(const struct buf *a, const struct buf *b)
@@ -75,11 +77,14 @@ static void on_host_tick(uv_timer_t *timer)
     if (atomic_load(&tasks->check.running))
         return;
     /* Until the node is ready, its membership may be old or incomplete. */
-    if (node_status(tasks->node).is_ready)
+    if (node_status(tasks->node).is_ready) {
         view_membership(tasks->node, &view);
+        host_view_deleted_roles(tasks, &view.deleted);
+    }
     if (texts_differ(&tasks->view.peers, &view.peers) ||
         texts_differ(&tasks->view.revocations, &view.revocations) ||
-        texts_differ(&tasks->view.records, &view.records))
+        texts_differ(&tasks->view.records, &view.records) ||
+        texts_differ(&tasks->view.deleted, &view.deleted))
         tasks->check_due_ns = 0;
     close_view(tasks);
     tasks->view = view;
@@ -180,6 +185,7 @@ void host_tasks_stop(struct host_tasks *tasks)
     if (tasks == NULL)
         return;
     atomic_store(&tasks->stopping, true);
+    auth_list_deleted_roles(node_auth(tasks->node), &tasks->deleted.at_stop);
     uv_close((uv_handle_t *)&tasks->timer, NULL);
 }
 
@@ -191,6 +197,7 @@ void host_tasks_close(struct host_tasks *tasks)
     for (size_t i = 0; i < JOIN_THREADS; i++)
         host_job_wait(&tasks->joins[i]);
     host_job_wait(&tasks->check);
+    host_close_deleted_roles(tasks);
     close_view(tasks);
     free(tasks->names.items);
     metric_forget(tasks);

@@ -3,6 +3,7 @@
  * Locks are taken in this order: the metrics registry, the table, and then the roles. */
 #include "client_certificates.h"
 
+#include "chorad/auth_notes.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/units.h"
@@ -57,6 +58,26 @@ static int check_client_certificate(void *arg,
                                clock_mono_ns() / NS_PER_S);
     pthread_mutex_unlock(&certificates->lock);
     return 0;
+}
+
+static void note_refused_certificate(void *arg, enum tls_refusal refusal,
+                                     const struct tls_identity *names,
+                                     struct bytes address)
+{
+    static const enum refusal_reason reasons[] = {
+        [TLS_REFUSED_UNTRUSTED] = REFUSAL_UNTRUSTED,
+        [TLS_REFUSED_EXPIRED] = REFUSAL_EXPIRED,
+        [TLS_REFUSED_EARLY] = REFUSAL_NOT_YET_VALID,
+        [TLS_REFUSED_NAME] = REFUSAL_NAME_NOT_ALLOWED,
+        [TLS_REFUSED_BY_CRL] = REFUSAL_ON_CRL,
+        [TLS_REFUSED_BY_CHECK] = REFUSAL_REVOKED};
+    struct client_certificates *certificates = arg;
+
+    auth_note_refusal(certificates->auth,
+                      (struct client_refusal){reasons[refusal],
+                                              pki_client_record(names).user,
+                                              address},
+                      clock_mono_ns() / NS_PER_S);
 }
 
 /* ---- metrics ---- */
@@ -172,6 +193,7 @@ struct client_certificates *client_certificates_open(struct auth *auth,
 
     certificates->check =
         (struct certificate_check){.run = check_client_certificate,
+                                   .refused = note_refused_certificate,
                                    .arg = certificates,
                                    .changes = auth_withdrawals(auth)};
     certificates->auth = auth;

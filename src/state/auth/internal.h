@@ -64,11 +64,20 @@ struct auth {
     atomic_bool enabled;
     _Atomic uint64_t revision;
     _Atomic uint64_t withdrawals;
+    struct auth_notes *notes;
     pthread_rwlock_t lock; /* guards what follows */
     uint64_t narrowed_at;  /* as in struct user_stamps, for all users */
     struct named_list users;
     struct named_list roles;
 };
+
+/* ---- notes.c ---- */
+
+struct auth_notes *auth_notes_new(void);
+void auth_notes_free(struct auth_notes *notes);
+/* Call these without the lock, after adding one role or replacing all. */
+void auth_notes_see_role(struct auth *auth, struct bytes role);
+void auth_notes_see_all_roles(struct auth *auth);
 
 /* ---- named.c ---- */
 

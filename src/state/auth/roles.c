@@ -49,6 +49,7 @@ int auth_role_add(struct auth *auth, struct bytes name)
     if (name.len > AUTH_NAME_MAX)
         return ERR_NAME_TOO_LONG;
     change_role(auth, role_new(name), false);
+    auth_notes_see_role(auth, name);
     log_info("added a role", LOG_BYTES("role-name", name.data, name.len));
     return 0;
 }

@@ -159,6 +159,7 @@ int auth_open(struct store *store, struct auth_tokens *tokens,
 
     auth->store = store;
     auth->legacy_cost = legacy_cost;
+    auth->notes = auth_notes_new();
     CHECK(pthread_rwlock_init(&auth->lock, NULL) == 0);
     err = load_auth(auth, msg);
     if (err < 0) {
@@ -187,6 +188,7 @@ void auth_close(struct auth *auth)
     named_list_close(&auth->users, user_free);
     named_list_close(&auth->roles, role_free);
     auth_tokens_close(auth->tokens);
+    auth_notes_free(auth->notes);
     pthread_rwlock_destroy(&auth->lock);
     free(auth);
 }
@@ -216,6 +218,7 @@ void auth_swap(struct auth *auth, struct auth *with)
     if (auth_revision(auth) == 0)
         auth_bump(auth);
     auth_unlock(auth);
+    auth_notes_see_all_roles(auth);
 }
 
 /* ---- enabling and disabling ---- */

@@ -2,6 +2,7 @@
  * leases on the main loop, and then the streams on each shard. */
 #include "internal.h"
 
+#include "access_notes.h"
 #include "client_table.h"
 #include "services/lease.h"
 #include "services/watch.h"
@@ -80,6 +81,8 @@ static void pack_top(struct rpc_stream_scan *scan)
     count_recent_use(&top->table, services_of(call)->recent_use);
     top->out.connections = totals.open;
     top->out.connection_limit = totals.max;
+    top->out.access =
+        access_notes_collect(services_of(call)->auth, &top->table.arena);
     client_table_select(&top->table, &top->out);
     codec_pack(&top->job->body, &top->out.base);
     client_table_close(&top->table);

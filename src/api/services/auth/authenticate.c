@@ -8,6 +8,7 @@
 #include "internal.h"
 #include "password_job.h"
 #include "services/phases.h"
+#include "services/refusals.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
@@ -32,11 +33,13 @@ static void look_up_user(struct authentication *a);
 
 static void refuse_authentication(const struct authentication *a, int err)
 {
-    if (err != ERR_AUTH_NOT_ENABLED)
+    if (err != ERR_AUTH_NOT_ENABLED) {
+        call_note_failed_login(a->call, a->name);
         log_warn("invalid authentication was requested",
                  LOG_STR("user-name",
                          call_login_name(a->call, &a->call->arena).marked),
                  LOG_STR("error", err_text(err)));
+    }
     rpc_fail(a->call, err);
 }
 
