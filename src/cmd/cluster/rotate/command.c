@@ -9,6 +9,7 @@
 #include "chorad/base/file.h"
 #include "chorad/base/units.h"
 #include "chorad/certificate_table.h"
+#include "chorad/pki.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -45,12 +46,43 @@ static bool has_both_new_cas(const struct rotation_state *state)
     return true;
 }
 
+/* No member can be asked while the CA that signs this host's certificates has expired. */
+static int check_signer_dates(const struct rotate_command *rotate,
+                              struct errmsg *msg)
+{
+    char *path = mem_printf("%s/ca.pem", rotate->site.dir);
+    struct tls_cert_facts facts;
+    char time[UTC_TEXT_SIZE];
+    bool has_expired = pki_inspect(path, NULL, &facts, NULL) == 0 &&
+                       facts.validity.until_s < clock_wall_s();
+
+    free(path);
+    return has_expired
+               ? err_set(msg, ERR_UNHEALTHY,
+                         "this host's CA has expired, at %s, so no member can "
+                         "be asked; unless the clock is wrong, follow "
+                         "\"Expired CAs\" in the manual's page on recovery",
+                         utc_format(time, facts.validity.until_s))
+               : 0;
+}
+
+static int survey_for_rotation(struct rotate_command *rotate,
+                               struct errmsg *msg)
+{
+    int err = check_signer_dates(rotate, msg);
+
+    return err < 0 ? err : survey_run(&rotate->survey, msg);
+}
+
 /* ---- after a step ---- */
 
 static int await_reload(struct rotate_command *rotate, struct errmsg *msg)
 {
     uint64_t deadline_ns = clock_mono_ns() + RELOAD_WAIT_NS;
 
+    /* The switch waits for the member instead. */
+    if (check_signer_dates(rotate, NULL) < 0)
+        return 0;
     do {
         char *metrics = survey_own_metrics(&rotate->survey, msg);
         struct rotation_state loaded;
@@ -79,7 +111,7 @@ static int await_reload(struct rotate_command *rotate, struct errmsg *msg)
 
 static int print_rotation(struct rotate_command *rotate, struct errmsg *msg)
 {
-    int err = survey_run(&rotate->survey, msg);
+    int err = survey_for_rotation(rotate, msg);
 
     return err < 0 ? err : rotate_print_status(rotate, msg);
 }
@@ -112,7 +144,7 @@ static int check_start(struct rotate_command *rotate, struct errmsg *msg)
     if (has_next_ca(&rotate->own) || has_previous_ca(&rotate->own) ||
         rotate->force)
         return 0;
-    err = survey_run(&rotate->survey, msg);
+    err = survey_for_rotation(rotate, msg);
     if (err == 0)
         err = rotate_check_idle(rotate, msg);
     return err < 0 ? err_wrap(msg, err,
@@ -172,7 +204,7 @@ static int check_others(struct rotate_command *rotate, enum rotation_step step,
 
     for (bool is_first = true;; is_first = false) {
         struct env_list users = {0};
-        int err = survey_run(&rotate->survey, msg);
+        int err = survey_for_rotation(rotate, msg);
         bool waits;
 
         if (err == 0)

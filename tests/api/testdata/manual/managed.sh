@@ -85,6 +85,19 @@ only_new_folder_works() {
         (. old-shop/etcdctl.env; ! etcdctl put /shop/key 2 --dial-timeout 1s --command-timeout 1s)'
 }
 
+# expire_cas HOST...: signs the CAs again with a past end date, and restarts the members.
+expire_cas() {
+    local host ca
+    for host in "$@"; do on "$host" 'systemctl stop chorad'; done
+    for ca in /etc/chorad/cluster/ca /etc/chorad/cluster/peer-ca; do
+        ssh "$1" "openssl x509 -in $ca.pem -signkey $ca.key -days -1" >"$SANDBOX/expired.pem"
+        for host in "$@"; do ssh "$host" "cat >$ca.pem" <"$SANDBOX/expired.pem"; done
+    done
+    for host in "$@"; do on "$host" 'systemctl start --no-block chorad'; done
+    eventually on "$1" '(chorad doctor 2>&1 || true) | grep "a CA in .* has expired.*cannot examine"'
+    on "$1" 'chorad cluster rotate-ca start 2>&1 || true' && printed 'nothing was changed.*Expired CAs'
+}
+
 # managed_voters N: checks the membership without waiting, because the commands wait.
 managed_voters() {
     on m1 ". /etc/chorad/etcdctl.env
