@@ -6,6 +6,7 @@
 
 #include "chorad/base/metrics.h"
 #include "chorad/json.h"
+#include "chorad/refusals.h"
 
 #define DOCTOR_MEMBERS_MAX 64
 
@@ -165,6 +166,15 @@ struct doctor_client {
 
 #define DOCTOR_CLIENTS_MAX 100
 
+/* A row of chorad/refusals.h. The texts are borrowed and printable. */
+struct doctor_refusal {
+    enum refusal_reason reason;
+    const char *user;
+    const char *address;
+    double count;
+    double age_s;
+};
+
 /* What chorad.Clients/Top has reported. It stays zero if the member was not asked. */
 struct doctor_clients {
     const struct doctor_client *entries; /* borrowed */
@@ -173,6 +183,10 @@ struct doctor_clients {
     double connection_limit; /* 0: none */
     double keyless_leases;
     double long_keyless_leases;
+    const struct doctor_refusal *refusals; /* borrowed */
+    size_t refusal_count;
+    struct bytes deleted_roles; /* borrowed; one on each line */
+    bool lacks_notes;           /* its release reports neither of those two */
     const char *skipped; /* a literal: why the member does not report them */
     struct doctor_text error;
 };
@@ -332,6 +346,9 @@ struct doctor_cluster {
     const char *ca_dir;
     double client_cert_expiry_s; /* Unix time; 0: no certificate */
     double client_cert_lifetime_s;
+    /* Says that a CA of the collector has expired or is not valid yet, and what to do. */
+    const char *ca_problem;
+    const char *ca_remedy;
     bool client_cert_in_ca_dir;
     bool client_cert_is_hosts; /* it is admin.pem of the local member */
     bool

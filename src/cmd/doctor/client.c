@@ -107,7 +107,12 @@ void doctor_collect_client(struct tool_connection *connection,
     const char *dir = directory_of(connection, connection->config.ca_file);
     struct tls_cert_facts facts;
     struct tls_pair ca = {0};
+    const struct doctor_dates dates = doctor_check_own_dates(connection, "");
 
+    if (dates.is_of_ca) {
+        cluster->ca_problem = dates.problem;
+        cluster->ca_remedy = dates.remedy;
+    }
     cluster->etcdctl_variables = etcdctl_variables(connection, options);
     if (cert_file != NULL && pki_inspect(cert_file, NULL, &facts, NULL) == 0) {
         cluster->client_cert_expiry_s = (double)facts.validity.until_s;

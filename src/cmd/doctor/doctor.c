@@ -45,18 +45,20 @@ static int examine_directory(const struct doctor_options *options,
     return diagnose_and_print(cluster, options);
 }
 
-static int explain_failure(const struct tool_connection *connection,
+static int explain_failure(struct tool_connection *connection,
                            const struct doctor_cluster *cluster, int err,
                            struct errmsg *msg)
 {
-    /* An expired client certificate is named here, because the server's TLS
-     * alert often arrives only as a closed connection. */
-    if (cluster->client_cert_expiry_s > 0 &&
-        cluster->client_cert_expiry_s < (double)clock_wall_s())
-        (void)err_wrap(msg, err,
-                       "the client certificate %s has expired; renew it",
-                       connection->config.cert_file);
+    const struct doctor_dates dates =
+        doctor_check_own_dates(connection, msg->text);
+
+    if (dates.problem != NULL)
+        (void)err_wrap(msg, err, "%s", dates.problem);
     (void)tool_fail(msg);
+    if (dates.problem != NULL)
+        (void)fprintf(stderr, "%s\n", dates.remedy);
+    if (dates.is_of_ca)
+        return EXIT_FAILED;
     if (cluster->on_managed_host)
         (void)fputs("If this host's member is stopped, start it with "
                     "\"systemctl enable --now chorad\" or its start command, "

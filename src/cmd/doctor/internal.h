@@ -49,6 +49,17 @@ void doctor_collect_client(struct tool_connection *connection,
                            const struct connection_options *options,
                            struct doctor_cluster *cluster);
 
+/* The texts belong to the connection. `problem` is a clause, or NULL if the dates are in order. */
+struct doctor_dates {
+    const char *problem;
+    const char *remedy;
+    bool is_of_ca;
+};
+/* Checks the dates of the client's CAs, and then of its certificate. `failure` is the error of
+ * the connection, or "". */
+struct doctor_dates doctor_check_own_dates(struct tool_connection *connection,
+                                           const char *failure);
+
 /* Reads a stopped member's directories. */
 int doctor_collect_directory(const struct data_dirs *dirs,
                              struct doctor_cluster *cluster,

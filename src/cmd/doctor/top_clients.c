@@ -1,4 +1,5 @@
-/* Asks each member which users and addresses hold the most. */
+/* Asks each member which users and addresses hold the most, whom it has refused, and which
+ * roles it misses. */
 #include "probe.h"
 
 #include "chorad/base/quote.h"
@@ -20,6 +21,39 @@ static struct doctor_client client_of(const Chorad__ClientUsage *usage,
                    [CLIENT_LARGE_TXN_BYTES] = (double)usage->large_txn_bytes,
                    [CLIENT_FAILED_TXN_BYTES] =
                        (double)usage->failed_txn_bytes}};
+}
+
+static const char *noted_text(ProtobufCBinaryData text, struct arena *arena)
+{
+    return quote_escape_text(arena, bytes_of(text.data, text.len));
+}
+
+/* The rule ignores a reason that only a later release knows. */
+static void add_access_notes(struct doctor_clients *clients,
+                             const Chorad__AccessNotes *notes,
+                             struct arena *arena)
+{
+    struct doctor_refusal *rows;
+
+    clients->lacks_notes = notes == NULL;
+    if (notes == NULL)
+        return;
+    rows = arena_alloc(arena, (notes->n_refusals + 1) * sizeof(*rows));
+    for (size_t i = 0; i < notes->n_refusals; i++) {
+        const Chorad__Refusal *row = notes->refusals[i];
+
+        rows[i] = (struct doctor_refusal){
+            (enum refusal_reason)row->reason, noted_text(row->user, arena),
+            noted_text(row->address, arena), (double)row->count,
+            (double)row->age_seconds};
+    }
+    clients->refusals = rows;
+    clients->refusal_count = notes->n_refusals;
+    if (notes->deleted_roles.len > 0)
+        clients->deleted_roles =
+            bytes_of(arena_dup(arena, notes->deleted_roles.data,
+                               notes->deleted_roles.len),
+                     notes->deleted_roles.len);
 }
 
 static struct doctor_clients clients_of(const Chorad__TopClientsResponse *top,
@@ -49,6 +83,7 @@ static void ask_top_clients(struct collector *c, struct probe *probe)
         .request = &request.base,
         .response_type = &chorad__top_clients_response__descriptor};
     struct doctor_clients *clients = &probe->member->clients;
+    const Chorad__TopClientsResponse *top;
     ProtobufCMessage *response = NULL;
     int err = probe->member->runs_etcd ? ERR_UNSUPPORTED
                                        : probe_call(c, probe, call, &response);
@@ -59,9 +94,11 @@ static void ask_top_clients(struct collector *c, struct probe *probe)
         clients->skipped = "only a user with the root role may see the clients";
     else if (err < 0)
         clients->error = doctor_text_of(probe->msg.text);
-    else
-        *clients =
-            clients_of((const Chorad__TopClientsResponse *)response, c->lists);
+    if (err < 0)
+        return;
+    top = (const Chorad__TopClientsResponse *)response;
+    *clients = clients_of(top, c->lists);
+    add_access_notes(clients, top->access, c->lists);
 }
 
 /* A learner refuses the call, and a member without a leader refuses the login. */

@@ -107,7 +107,11 @@ static void check_trust_files(struct diagnosis *d)
     if (needs_renewal(ca))
         report_expiry(
             d, "A trusted CA", ca,
-            doctor_is_managed(d->cluster)
+            ca.left_s < 0 ? "If the CA is still in use, follow \"Expired CAs\" "
+                            "in the manual's page on recovery. Otherwise "
+                            "remove it from the CA files; on a managed host, "
+                            "\"chorad cluster rotate-ca finish\" does that."
+            : doctor_is_managed(d->cluster)
                 ? "Follow \"Replace the CAs\" in the manual's page on "
                   "security. "
                   "The members then sign their certificates again."
@@ -216,7 +220,15 @@ void rule_client_certificate(struct diagnosis *d)
                                       cluster->now_s,
                                   cluster->client_cert_lifetime_s, false};
 
-    if (cluster->client_cert_expiry_s > 0 && needs_renewal(expiry))
+    if (cluster->ca_problem != NULL &&
+        (cluster->members_unknown || set_where(d, member_responds) == 0))
+        diagnosis_report(
+            d, (struct finding){
+                   DOCTOR_WARNING,
+                   diagnosis_format(d, "The doctor cannot connect, because %s.",
+                                    cluster->ca_problem),
+                   cluster->ca_remedy, NULL});
+    else if (cluster->client_cert_expiry_s > 0 && needs_renewal(expiry))
         report_expiry(
             d, "The client certificate that the doctor uses", expiry,
             doctor_is_managed(cluster)

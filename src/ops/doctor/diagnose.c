@@ -43,6 +43,8 @@ static const struct rule {
     {"clients", rule_leaked_leases, NEEDS_RUNNING},
     {"clients", rule_failed_transactions, NEEDS_RUNNING},
     {"clients", rule_largest_clients, NEEDS_RUNNING},
+    {"refusals", rule_refused_clients, NEEDS_RUNNING},
+    {"deleted-roles", rule_deleted_roles, NEEDS_RUNNING},
     {"memory", rule_memory, EACH_MEMBER | NEEDS_RUNNING},
     {"file-system", rule_file_system, EACH_MEMBER},
     {"service", rule_service, EACH_MEMBER},

@@ -221,7 +221,8 @@ void rule_corrupt_alarm(struct diagnosis *d)
     if (voters != 0 && (voters & ~hash_majority(d)) == 0 &&
         set_where(d, may_be_damaged) == 0) {
         finding.remedy = "All voters have the same hash now. Disarm the alarm.";
-        finding.command = remedy_etcdctl(d, voters, "etcdctl alarm disarm");
+        finding.command =
+            remedy_etcdctl(d, voters, "etcdctl alarm disarm" ETCDCTL_WAIT);
     }
     diagnosis_report(d, finding);
 }

@@ -174,6 +174,9 @@ bool member_has_leader(const struct diagnosis *d,
 /* It responds, but has no leader, and none of the members that have one can connect to it. */
 bool member_is_cut_off(const struct diagnosis *d,
                        const struct doctor_member *member);
+/* The connection to it got no response at all, so starting it would not help. */
+bool member_is_silent(const struct diagnosis *d,
+                      const struct doctor_member *member);
 bool member_never_started(const struct diagnosis *d,
                           const struct doctor_member *member);
 /* It is repairing its store or rejoining. */
@@ -255,6 +258,10 @@ bool remedy_is_plain(const char *text);
 /* The host name or address in the member's peer URL. */
 const char *remedy_host(struct diagnosis *d,
                         const struct doctor_member *member);
+/* Each etcdctl command in a script ends with one of these. Most commands ignore the variable
+ * ETCDCTL_COMMAND_TIMEOUT. */
+#define ETCDCTL_WAIT " --command-timeout=1m"
+#define ETCDCTL_WAIT_LONG " --command-timeout=10m"
 /* Runs etcdctl commands against the voters in the set that have a leader. */
 const char *remedy_etcdctl(struct diagnosis *d, member_set set,
                            const char *script);
@@ -433,6 +440,14 @@ void rule_held_by_clients(struct diagnosis *d);
 const char *client_list_add(struct diagnosis *d, const char *list,
                             const struct doctor_client *client,
                             const char *amount);
+
+/* refusal_rule.c */
+void rule_refused_clients(struct diagnosis *d);
+/* Records the members that were asked for their refusals and deleted roles in vain. */
+void diagnosis_skip_unnoted_members(struct diagnosis *d);
+
+/* deleted_role_rule.c */
+void rule_deleted_roles(struct diagnosis *d);
 
 /* client_write_rules.c */
 void rule_leaked_leases(struct diagnosis *d);

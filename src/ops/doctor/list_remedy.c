@@ -100,12 +100,12 @@ static const char *build_removal(struct diagnosis *d, member_set keepers,
     /* A removal that is forwarded to the stopped leader is lost, and etcd then waits for the
      * client's whole timeout. A linearizable read waits for the election instead. */
     if (!doctor_is_managed(d->cluster))
-        remove =
-            remedy_etcdctl(d, keepers,
-                           diagnosis_format(d,
-                                            "etcdctl get health >/dev/null && "
-                                            "etcdctl member remove %" PRIx64,
-                                            d->member->id));
+        remove = remedy_etcdctl(
+            d, keepers,
+            diagnosis_format(d,
+                             "etcdctl get health" ETCDCTL_WAIT " >/dev/null && "
+                             "etcdctl member remove %" PRIx64 ETCDCTL_WAIT,
+                             d->member->id));
     return diagnosis_format(d, "%s && %s", stop, remove);
 }
 

@@ -102,7 +102,8 @@ const char *remedy_remove_member(struct diagnosis *d, member_set set)
         return remedy_cluster_remove(d, set, diagnosis_name(d, d->member));
     return remedy_etcdctl(
         d, set,
-        diagnosis_format(d, "etcdctl member remove %" PRIx64, d->member->id));
+        diagnosis_format(d, "etcdctl member remove %" PRIx64 ETCDCTL_WAIT,
+                         d->member->id));
 }
 
 const char *remedy_how_to_replace(struct diagnosis *d,

@@ -200,11 +200,13 @@ static const char *enable_auth_command(struct diagnosis *d)
     const char *command = remedy_etcdctl(
         d, rest,
         diagnosis_format(
-            d, "%setcdctl user grant-role root root && etcdctl auth enable",
+            d,
+            "%setcdctl user grant-role root root" ETCDCTL_WAIT
+            " && etcdctl auth enable" ETCDCTL_WAIT,
             d->cluster->users.has_root
                 ? ""
                 : "od -An -N16 -tx1 /dev/urandom | tr -d ' ' | etcdctl user "
-                  "add root --interactive=false && "));
+                  "add root --interactive=false" ETCDCTL_WAIT " && "));
 
     while (command != NULL && (member = set_take(d, &rest)) != NULL) {
         const char *next;

@@ -63,6 +63,7 @@ static void report_lost_quorum(struct diagnosis *d, member_set stopped)
 {
     member_set voters = set_where(d, member_votes);
     member_set responding = voters & set_where(d, member_responds);
+    member_set silent = stopped & set_where(d, member_is_silent);
     bool all_run = stopped == 0 && !d->cluster->host.is_stopped &&
                    !d->cluster->members_unknown;
 
@@ -85,13 +86,20 @@ static void report_lost_quorum(struct diagnosis *d, member_set stopped)
                       d,
                       diagnosis_format(
                           d,
-                          "Start the stopped members.%s%s If a majority is "
+                          "Start the stopped members.%s%s%s If a majority is "
                           "lost "
                           "for good, stop the survivors. Then run "
                           "\"chorad recover inspect\" on each, or \"chorad "
                           "recover "
                           "apply\" if there is only one. That changes nothing "
                           "without --confirm.%s",
+                          silent != 0 ? diagnosis_format(
+                                            d,
+                                            " The connection to %s timed out, "
+                                            "so check the network, and kill a "
+                                            "member that hangs.",
+                                            set_names(d, silent))
+                                      : "",
                           doctor_is_managed(d->cluster)
                               ? " If one does not start, \"chorad doctor\" on "
                                 "its "
@@ -102,7 +110,8 @@ static void report_lost_quorum(struct diagnosis *d, member_set stopped)
                               ? remedy_how_to_restore(d)
                               : ""),
                       COMPOSE_QUORUM),
-            remedy_on_hosts(d, stopped, "systemctl start --no-block chorad")});
+            remedy_on_hosts(d, stopped & ~silent,
+                            "systemctl start --no-block chorad")});
 }
 
 member_set report_no_leader(struct diagnosis *d, member_set stopped)

@@ -135,7 +135,8 @@ static void report_absent_member(struct diagnosis *d, bool has_leader)
             "certificates. Compare their clocks and their CA files. If either "
             "host was left behind in a rotation of the CAs, run \"chorad "
             "cluster rotate-ca switch --force\" and then \"finish\" on that "
-            "host. If it never got the new CAs, replace it.";
+            "host. If it never got the new CAs, give them to it with \"start\" "
+            "and \"accept\", or replace it.";
     } else if (seems_running(d, member)) {
         finding.remedy = diagnosis_format(
             d,
@@ -156,6 +157,16 @@ static void report_absent_member(struct diagnosis *d, bool has_leader)
             "of the others. If it was added by mistake, remove it.",
             member->peer_urls.text);
         finding.command = remedy_remove_member(d, voters);
+    } else if (has_leader && member_is_silent(d, member)) {
+        finding.remedy = diagnosis_format(
+            d,
+            "The connection timed out instead of being refused, so the member "
+            "hangs, or its host or the network is down. If you can reach its "
+            "host, %s. If it hangs, kill it and start it again. %s",
+            doctor_is_managed(d->cluster)
+                ? "run \"chorad doctor\" there"
+                : "read its server log, and check its disk and its process",
+            advise_on_lost_host(d));
     } else if (has_leader) {
         finding.remedy = diagnosis_format(
             d, "%s If it does not start, %s the reason. %s", finding.remedy,
@@ -251,7 +262,7 @@ void rule_tolerance(struct diagnosis *d)
                                           diagnosis_name(d, learner));
         finding.command = remedy_etcdctl(
             d, voters,
-            diagnosis_format(d, "etcdctl member promote %" PRIx64,
+            diagnosis_format(d, "etcdctl member promote %" PRIx64 ETCDCTL_WAIT,
                              learner->id));
     }
     diagnosis_report(d, finding);

@@ -46,7 +46,7 @@ const char *remedy_host(struct diagnosis *d, const struct doctor_member *member)
 }
 
 /* etcdctl refuses a flag if the matching environment variable is set too, so
- * the command passes its settings only as variables. */
+ * the command passes its settings as variables, and unsets that of the timeout. */
 const char *remedy_etcdctl(struct diagnosis *d, member_set set,
                            const char *script)
 {
@@ -61,7 +61,7 @@ const char *remedy_etcdctl(struct diagnosis *d, member_set set,
         endpoints = diagnosis_format(d, "%s,%s", endpoints,
                                      set_take(d, &set)->endpoint.text);
     return diagnosis_format(
-        d, "(export ETCDCTL_ENDPOINTS=%s ETCDCTL_COMMAND_TIMEOUT=10m%s; %s)",
+        d, "(export ETCDCTL_ENDPOINTS=%s%s; unset ETCDCTL_COMMAND_TIMEOUT; %s)",
         remedy_word(d, endpoints + 1), variables != NULL ? variables : "",
         script);
 }

@@ -98,6 +98,20 @@ bool member_is_cut_off(const struct diagnosis *d,
            led != 0 && (set_linked(d, member, LINK_DOWN) & led) == led;
 }
 
+/* The kernel accepts connections for a frozen process, so gRPC gives up in the TLS handshake. */
+bool member_is_silent(const struct diagnosis *d,
+                      const struct doctor_member *member)
+{
+    static const char *const signs[] = {"deadline", "timed out", "timeout",
+                                        "handshake read failed"};
+    bool is_silent = false;
+
+    for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+        is_silent |= strcasestr(member->error.text, signs[i]) != NULL;
+    return is_silent && strcasestr(member->error.text, "refused") == NULL &&
+           !member_responds(d, member);
+}
+
 bool member_never_started(const struct diagnosis *d,
                           const struct doctor_member *member)
 {

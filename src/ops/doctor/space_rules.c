@@ -120,16 +120,18 @@ static struct finding with_quota_remedy(struct diagnosis *d,
     member_set all = set_where(d, member_exists);
     bool alarm = d->cluster->nospace_alarm;
     const char *defrag = alarm && !d->cluster->corrupt_alarm
-                             ? "etcdctl defrag && etcdctl alarm disarm"
-                             : "etcdctl defrag";
+                             ? "etcdctl defrag" ETCDCTL_WAIT_LONG
+                               " && etcdctl alarm disarm" ETCDCTL_WAIT
+                             : "etcdctl defrag" ETCDCTL_WAIT_LONG;
     bool compacts_itself = member_compacts_itself(d, member);
 
     if (facts[DOCTOR_QUOTA] <= 0 ||
         facts[DOCTOR_DB_SIZE] <= QUOTA_WARNING * facts[DOCTOR_QUOTA]) {
         finding.remedy = "There is enough free space now. Disarm the alarm.";
-        finding.command = d->cluster->corrupt_alarm
-                              ? NULL
-                              : remedy_etcdctl(d, all, "etcdctl alarm disarm");
+        finding.command =
+            d->cluster->corrupt_alarm
+                ? NULL
+                : remedy_etcdctl(d, all, "etcdctl alarm disarm" ETCDCTL_WAIT);
         return finding;
     }
     if (facts[DOCTOR_DB_IN_USE] < QUOTA_WARNING * facts[DOCTOR_QUOTA]) {
@@ -147,8 +149,9 @@ static struct finding with_quota_remedy(struct diagnosis *d,
             "revisions. To prevent a recurrence, %s "
             "--auto-compaction-retention or raise the quota.",
             compacts_itself ? "shorten" : "set");
-        defrag = diagnosis_format(d, "etcdctl compaction --physical %.0f; %s",
-                                  facts[DOCTOR_REVISION], defrag);
+        defrag = diagnosis_format(
+            d, "etcdctl compaction --physical %.0f" ETCDCTL_WAIT_LONG "; %s",
+            facts[DOCTOR_REVISION], defrag);
     } else {
         return with_raised_quota(d, finding, facts,
                                  "Delete keys and compact the history");
@@ -265,11 +268,12 @@ void rule_fragmentation(struct diagnosis *d)
                          diagnosis_size(d, unused), diagnosis_size(d, size));
     diagnosis_report(
         d,
-        with_defrag(d, finding, d->member, self,
-                    d->cluster->offline
-                        ? diagnosis_format(d, "chorad defrag --data-dir %s",
-                                           remedy_word(d, d->cluster->data_dir))
-                        : remedy_etcdctl(d, self, "etcdctl defrag")));
+        with_defrag(
+            d, finding, d->member, self,
+            d->cluster->offline
+                ? diagnosis_format(d, "chorad defrag --data-dir %s",
+                                   remedy_word(d, d->cluster->data_dir))
+                : remedy_etcdctl(d, self, "etcdctl defrag" ETCDCTL_WAIT_LONG)));
 }
 
 /* Returns whether it reported a finding. `copies` is the number of bytes needed

@@ -138,9 +138,10 @@ static void report_misregistered(struct diagnosis *d, member_set failing)
         finding.remedy = "Unless a proxy forwards the registered URL, register "
                          "the advertised one.";
         finding.command =
-            move != NULL
-                ? move
-                : remedy_etcdctl(d, set_where(d, member_exists), update);
+            move != NULL ? move
+                         : remedy_etcdctl(
+                               d, set_where(d, member_exists),
+                               diagnosis_format(d, "%s" ETCDCTL_WAIT, update));
     }
     diagnosis_report(d, finding);
 }

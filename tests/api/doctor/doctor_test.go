@@ -284,7 +284,7 @@ func TestDoctorReplacesDivergingMember(t *testing.T) {
 func TestDoctorSecured(t *testing.T) {
 	t.Parallel()
 	for name, skipped := range map[string]string{"chorad": "",
-		"etcd": "separate-clusters repair disk compaction stall clients memory file-system unsafe settings rejoin application-certificates backup"} {
+		"etcd": "separate-clusters repair disk compaction stall clients refusals deleted-roles memory file-system unsafe settings rejoin application-certificates backup"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			program := harness.Chorad(t)

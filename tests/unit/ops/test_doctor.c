@@ -501,9 +501,9 @@ static void checks_managed_hosts(void **state)
     manage();
     cluster.users.hosts[1] = doctor_text_of("member:m2:ff");
     cluster.auth = DOCTOR_AUTH_OFF;
-    EXPECT_TEXT(
-        "not registered", "!user add", "!removed-hosts",
-        "auth enable) && ssh root@m2 'touch /etc/chorad/cluster/pending'");
+    EXPECT_TEXT("not registered", "!user add", "!removed-hosts",
+                "auth enable --command-timeout=1m) && ssh root@m2 'touch "
+                "/etc/chorad/cluster/pending'");
     manage();
     doctor_add_user(&cluster.users, "member:a;b:4");
     m3->is_local = true;
@@ -785,11 +785,63 @@ static void names_the_compose_section_in_a_container(void **state)
     EXPECT_TEXT("docker-compose.backup.yml", "!Change a setting");
 }
 
+static void does_not_start_a_frozen_member(void **state)
+{
+    static const char *const errors[] = {"Handshake read failed",
+                                         "context deadline exceeded"};
+
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        make_sound();
+        stop(m3);
+        m3->error = doctor_text_of(errors[i]);
+        EXPECT_TEXT("If it hangs, kill it", "!systemctl start");
+    }
+    stop(m3);
+    m3->error = doctor_text_of("deadline exceeded: Connection refused");
+    EXPECT_TEXT("ssh root@m3 'systemctl start chorad'");
+}
+
+static void names_refused_clients_without_a_finding(void **state)
+{
+    static const struct doctor_refusal rows[] = {
+        {REFUSAL_REVOKED, "shop", "10.0.0.7", 3, 9},
+        {REFUSAL_REVOKED, "shop", "10.0.0.8", 1, 2},
+        {REFUSAL_REVOKED, "", "", 7, 0},
+        {REFUSAL_REASONS, "later", "10.0.0.9", 1, 0}};
+
+    (void)state;
+    make_sound();
+    m1->clients = (struct doctor_clients){.refusals = rows, .refusal_count = 1};
+    m2->clients = (struct doctor_clients){.refusals = rows, .refusal_count = 4};
+    m3->clients.lacks_notes = true;
+    EXPECT_TEXT("\"status\":\"ok\"", "!later", "In 7 further cases",
+                "at 10.0.0.7, 10.0.0.8 was refused 7 times by m1, m2, last 2 s",
+                "\"refusals\",\"reason\":\"the member's release does not "
+                "report this\",\"members\":[\"m3\"]");
+}
+
+static void restores_deleted_roles_unless_a_member_is_revoked(void **state)
+{
+    (void)state;
+    make_sound();
+    m1->clients.deleted_roles = m2->clients.deleted_roles =
+        bytes_of_string("space-limit:/a;b=5\nrevoked-peer:member:m9:1\n");
+    EXPECT_TEXT("apply: space-limit:/a;b=5.", "restart of m1, m2",
+                "; etcdctl role add 'space-limit:/a;b=5' --command-timeout=1m)",
+                "role add revoked-peer:member:m9:1 ");
+    m1->clients.deleted_roles = bytes_of_string("revoked-peer:member:m3:1\n");
+    EXPECT_TEXT("revoked-peer:member:m3:1.", "!role add revoked-peer");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(judges_single_facts),
         cmocka_unit_test(compares_members),
+        cmocka_unit_test(does_not_start_a_frozen_member),
+        cmocka_unit_test(names_refused_clients_without_a_finding),
+        cmocka_unit_test(restores_deleted_roles_unless_a_member_is_revoked),
         cmocka_unit_test(compares_settings),
         cmocka_unit_test(compares_s3_endpoints_in_use),
         cmocka_unit_test(restarts_only_a_sound_cluster),

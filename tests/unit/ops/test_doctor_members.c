@@ -149,9 +149,11 @@ static void finds_each_kind_of_difference(void **state)
     EXPECT("");
     make_cluster("1 2 3", "1 2 3", "1 2L 3");
     assert_true(doctor_lists_are_suspect(&cluster));
-    EXPECT("critical m3 $", "m3 has 2 (m2) as a learner.",
-           "m1, m2 has 2 (m2) as a voter.",
-           "='https://m1:2379,https://m2:2379' ", "etcdctl member remove 3");
+    EXPECT(
+        "critical m3 $", "m3 has 2 (m2) as a learner.",
+        "m1, m2 has 2 (m2) as a voter.",
+        "='https://m1:2379,https://m2:2379'; unset ETCDCTL_COMMAND_TIMEOUT; ",
+        "etcdctl member remove 3 --command-timeout=1m)");
     make_cluster("1 2 3", "1 2 4L?@3", "1 2 3");
     EXPECT("critical m2 $", "4 (no name) as a learner at https://m3:2380");
     make_cluster("1 2 3", "1 2 3", "1 2 3 5 6 7");
