@@ -106,6 +106,27 @@ static void report_removed_host(struct diagnosis *d)
                NULL});
 }
 
+static const char untrusted_advice[] =
+    "It is running, but it and this host do not accept each other's "
+    "certificates. Compare their clocks and their CA files. If either "
+    "host was left behind in a rotation of the CAs, run \"chorad "
+    "cluster rotate-ca switch --force\" and then \"finish\" on that "
+    "host. If it never got the new CAs, give them to it with \"start\" "
+    "and \"accept\", or replace it.";
+
+static const char *advise_on_silence(struct diagnosis *d)
+{
+    return diagnosis_format(
+        d,
+        "The connection timed out instead of being refused, so the member "
+        "hangs, or its host or the network is down. If you can reach its "
+        "host, %s. If it hangs, kill it and start it again. %s",
+        doctor_is_managed(d->cluster)
+            ? "run \"chorad doctor\" there"
+            : "read its server log, and check its disk and its process",
+        advise_on_lost_host(d));
+}
+
 /* A membership change needs a quorum, so removal is advised only with a leader. */
 static void report_absent_member(struct diagnosis *d, bool has_leader)
 {
@@ -130,13 +151,7 @@ static void report_absent_member(struct diagnosis *d, bool has_leader)
                          "to it. Check its --advertise-client-urls, its "
                          "certificate, the firewall and its server log.";
     } else if (has_untrusted_certificate(member)) {
-        finding.remedy =
-            "It is running, but it and this host do not accept each other's "
-            "certificates. Compare their clocks and their CA files. If either "
-            "host was left behind in a rotation of the CAs, run \"chorad "
-            "cluster rotate-ca switch --force\" and then \"finish\" on that "
-            "host. If it never got the new CAs, give them to it with \"start\" "
-            "and \"accept\", or replace it.";
+        finding.remedy = untrusted_advice;
     } else if (seems_running(d, member)) {
         finding.remedy = diagnosis_format(
             d,
@@ -158,15 +173,7 @@ static void report_absent_member(struct diagnosis *d, bool has_leader)
             member->peer_urls.text);
         finding.command = remedy_remove_member(d, voters);
     } else if (has_leader && member_is_silent(d, member)) {
-        finding.remedy = diagnosis_format(
-            d,
-            "The connection timed out instead of being refused, so the member "
-            "hangs, or its host or the network is down. If you can reach its "
-            "host, %s. If it hangs, kill it and start it again. %s",
-            doctor_is_managed(d->cluster)
-                ? "run \"chorad doctor\" there"
-                : "read its server log, and check its disk and its process",
-            advise_on_lost_host(d));
+        finding.remedy = advise_on_silence(d);
     } else if (has_leader) {
         finding.remedy = diagnosis_format(
             d, "%s If it does not start, %s the reason. %s", finding.remedy,

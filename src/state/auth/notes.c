@@ -1,9 +1,8 @@
 /* Keeps the refused clients and the deleted restrictions. The notes' lock is taken before that
  * of the roles. */
-#include "chorad/auth_notes.h"
-
 #include "internal.h"
 
+#include "chorad/auth_notes.h"
 #include "chorad/base/check.h"
 #include "chorad/credentials.h"
 #include "chorad/restriction.h"
