@@ -60,11 +60,17 @@ int site_lock(struct site *site, struct errmsg *msg);
  * member, and links that the member has placed there cannot redirect root's writes. */
 int site_enter(const struct site *site, struct errmsg *msg);
 void site_leave(void);
-/* For the commands that need a member on this host: calls site_open and site_enter, and
- * connects unless `admin` is NULL: to this host's member, or to its peers if it is not running.
- * Close both even after an error. */
+/* For the commands that need a member on this host: calls site_open and site_enter. Close the
+ * site even after an error. */
 int site_open_member(struct site *site, const struct site_options *options,
-                     struct admin **admin, struct errmsg *msg);
+                     struct errmsg *msg);
+enum site_target {
+    SITE_OWN_MEMBER,
+    SITE_ANY_MEMBER, /* the one of tool_serving_host */
+};
+/* Connects as an administrator. Call admin_close even after an error. */
+int site_connect(const struct site *site, enum site_target target,
+                 struct admin **admin, struct errmsg *msg);
 
 /* ---- new_host.c: the flags that describe a new host ---- */
 

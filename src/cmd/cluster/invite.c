@@ -71,9 +71,11 @@ static int cluster_invite_run(const struct invocation *call)
     if (managed_check_name(name, &msg) < 0 ||
         cluster_read_duration("--ttl", options->ttl, 1, &ttl_s, &msg) < 0)
         return tool_misuse(msg.text);
-    err = site_open_member(&site, &options->site, &admin, &msg);
+    err = site_open_member(&site, &options->site, &msg);
     if (err == 0)
         err = check_join_port(&site, &msg);
+    if (err == 0)
+        err = site_connect(&site, SITE_OWN_MEMBER, &admin, &msg);
     if (err == 0)
         err = check_name_is_free(admin, name, &msg);
     if (err == 0)
@@ -110,7 +112,7 @@ static int cluster_invitations_run(const struct invocation *call)
     const struct site_options *options = call->options;
     struct errmsg msg = {""};
     struct site site;
-    int err = site_open_member(&site, options, NULL, &msg);
+    int err = site_open_member(&site, options, &msg);
 
     if (err == 0) {
         (void)printf("%-20s %-8s %s\n", "NAME", "STATE", "EXPIRES");
@@ -130,7 +132,7 @@ static int cluster_revoke_run(const struct invocation *call)
 
     if (managed_check_name(name, &msg) < 0)
         return tool_misuse(msg.text);
-    err = site_open_member(&site, options, NULL, &msg);
+    err = site_open_member(&site, options, &msg);
     if (err == 0) {
         err = managed_revoke_invitation(site.dir, name, &msg);
         if (err == ERR_NOTFOUND)

@@ -114,7 +114,9 @@ static int cluster_remove_run(const struct invocation *call)
 
     if (managed_check_name(call->args[0], &msg) < 0)
         return tool_misuse(msg.text);
-    err = site_open_member(&site, options, &removal.admin, &msg);
+    err = site_open_member(&site, options, &msg);
+    if (err == 0)
+        err = site_connect(&site, SITE_ANY_MEMBER, &removal.admin, &msg);
     if (err == 0)
         err = remove_and_revoke(&removal, call->args[0], &revoked, &msg);
     admin_close(removal.admin);

@@ -344,7 +344,7 @@ static int cluster_set_address_run(const struct invocation *call)
             return tool_misuse(msg.text);
         names[move.names.n++] = name;
     }
-    err = site_open_member(&move.site, options, NULL, &msg);
+    err = site_open_member(&move.site, options, &msg);
     if (err == 0)
         err = move_member(&move, &msg);
     urls_close(&move.peer_urls);

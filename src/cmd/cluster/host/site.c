@@ -9,6 +9,7 @@
 #include "chorad/base/quote.h"
 #include "chorad/config.h"
 #include "chorad/data_dir.h"
+#include "cmd/connection.h"
 #include "server/next_start.h"
 
 #include <errno.h>
@@ -272,12 +273,9 @@ void site_leave(void)
 }
 
 int site_open_member(struct site *site, const struct site_options *options,
-                     struct admin **admin, struct errmsg *msg)
+                     struct errmsg *msg)
 {
-    struct managed_admin_config config = {.timeout_ns =
-                                              CLUSTER_CALL_TIMEOUT_NS};
-    struct managed_host host = {0};
-    char *url;
+    struct managed_host host;
     int err = site_open(site, options, msg);
 
     if (err == 0)
@@ -288,17 +286,27 @@ int site_open_member(struct site *site, const struct site_options *options,
         return err_wrap(msg, err,
                         "run this as root on a host that \"chorad cluster "
                         "init\" or \"join\" has set up, with the same --dir");
-    if (admin == NULL)
-        return 0;
-    url = ports_member_is_running(&host) ? NULL
-                                         : managed_peer_endpoints(site->dir);
-    if (url == NULL || url[0] == '\0') {
-        free(url);
-        url = managed_url(host.address, host.port);
-    }
-    config.dir = site->dir;
+    return 0;
+}
+
+int site_connect(const struct site *site, enum site_target target,
+                 struct admin **admin, struct errmsg *msg)
+{
+    struct managed_admin_config config = {
+        .dir = site->dir, .timeout_ns = CLUSTER_CALL_TIMEOUT_NS};
+    struct managed_host host;
+    char *own_url;
+    char *url;
+    int err = managed_host_read(site->dir, &host, msg);
+
+    if (err < 0)
+        return err;
+    own_url = managed_url(host.address, host.port);
+    url = target == SITE_ANY_MEMBER ? tool_serving_host(site->dir, own_url)
+                                    : mem_strdup(own_url);
     config.endpoints = url;
     err = managed_admin_open(&config, admin, msg);
     free(url);
+    free(own_url);
     return err;
 }

@@ -338,7 +338,7 @@ static int cluster_restore_run(const struct invocation *call)
         return tool_fail(&msg);
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     join.new.deadline_ns = clock_mono_ns() + ((uint64_t)timeout_s * NS_PER_S);
-    err = site_open_member(&join.site, &options->site, NULL, &msg);
+    err = site_open_member(&join.site, &options->site, &msg);
     if (err == 0)
         err = site_lock(&join.site, &msg);
     if (err == 0)

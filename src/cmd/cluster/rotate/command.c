@@ -310,7 +310,7 @@ static int cluster_rotate_ca_run(const struct invocation *call)
     /* The input is read before the lock is taken, in case both ends of the pipe are here. */
     if (verb == VERB_ACCEPT && !isatty(STDIN_FILENO))
         len = fread(input, 1, sizeof(input), stdin);
-    err = site_open_member(&rotate.site, &options->site, NULL, &msg);
+    err = site_open_member(&rotate.site, &options->site, &msg);
     if (err == 0)
         err = run_rotate_verb(&rotate, verb, bytes_of(input, len), &msg);
     (void)fflush(stdout);

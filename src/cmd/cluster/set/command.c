@@ -279,7 +279,7 @@ static int cluster_set_run(const struct invocation *call)
         env_list_close(&set.given);
         return tool_misuse(msg.text);
     }
-    err = site_open_member(&set.site, &options->site, NULL, &msg);
+    err = site_open_member(&set.site, &options->site, &msg);
     site_leave();
     if (err == 0)
         err = site_lock(&set.site, &msg);
