@@ -99,7 +99,7 @@ int app_host_refuse_links(struct app_session *s, const char *path)
 
 const char *app_host_endpoints(const struct app_session *s)
 {
-    return flag_is_given(s->connection_options->endpoints)
+    return flag_is_given(tool_target(s->connection_options))
                ? NULL
                : nonempty_variable("CHORAD_APP_ENDPOINTS");
 }

@@ -40,7 +40,7 @@ static bool wants_member_ca(const struct member_settings *member,
                              : options->cacert.text;
 
     return member_settings_check(member, NULL) == 0 && tls->client_cert_auth &&
-           options->dir == NULL && !flag_is_given(options->endpoints) &&
+           options->dir == NULL && !flag_is_given(tool_target(options)) &&
            cacert != NULL && file_is_same(cacert, tls->trusted_ca_file);
 }
 

@@ -128,8 +128,8 @@ static int save_etcdctl_env(const struct site *site,
     struct buf text = {0};
     int err;
 
-    buf_printf(&text,
-               "# Source this file to run etcdctl as an administrator.\n");
+    buf_printf(&text, "# Source this file to run etcdctl as an administrator.\n"
+                      "unset ETCDCTL_DISCOVERY_SRV\n");
     put_variable(&text, "export ETCDCTL_ENDPOINTS",
                  managed_url(host->address, host->port));
     put_variable(&text, "export ETCDCTL_CACERT",
