@@ -24,4 +24,7 @@ enum prefix_slip prefix_find_slip(struct bytes prefix);
  * with "Warning: the prefix", and says which keys the prefix covers. */
 enum prefix_slip prefix_warn_of_slip(struct bytes prefix);
 
+/* For a command that has found no key under the prefix. A missing slash cannot be the cause. */
+void prefix_explain_no_match(struct bytes prefix);
+
 #endif

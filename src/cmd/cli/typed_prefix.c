@@ -79,3 +79,9 @@ enum prefix_slip prefix_warn_of_slip(struct bytes prefix)
     free(shown);
     return slip;
 }
+
+void prefix_explain_no_match(struct bytes prefix)
+{
+    if (prefix_find_slip(prefix) != PREFIX_NO_SLASH)
+        (void)prefix_warn_of_slip(prefix);
+}

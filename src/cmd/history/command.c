@@ -7,6 +7,7 @@
 #include "chorad/base/units.h"
 #include "chorad/host_identity.h"
 #include "cmd/connection.h"
+#include "cmd/typed_prefix.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -226,6 +227,8 @@ static int print_history(struct history_search *c,
         if (fwrite(out.data, 1, out.len, stdout) != out.len ||
             fflush(stdout) != 0)
             err = err_set(msg, ERR_IO, "cannot write to standard output");
+        if (c->options->prefix != NULL && report.found->n_records == 0)
+            prefix_explain_no_match(bytes_of_string(c->options->prefix));
     }
     arena_close(&arena);
     buf_close(&flags);

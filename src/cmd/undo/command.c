@@ -4,6 +4,7 @@
 
 #include "choose.h"
 #include "cmd/connection.h"
+#include "cmd/typed_prefix.h"
 #include "later.h"
 #include "print.h"
 
@@ -146,6 +147,14 @@ static void drop_member_advice(struct errmsg *msg)
         *advice = '\0';
 }
 
+static bool has_found_keys(const struct undo_result *result)
+{
+    for (int i = 0; i < UNDO_ACTION_COUNT; i++)
+        if (result->counts[i] > 0)
+            return true;
+    return false;
+}
+
 static int execute_and_print(struct undo_command *command)
 {
     struct undo_result result;
@@ -169,6 +178,8 @@ static int execute_and_print(struct undo_command *command)
                           undo_retry_advice(err));
         return EXIT_FAILED;
     }
+    if (!has_found_keys(&result))
+        prefix_explain_no_match(command->cluster.prefix);
     for (int i = UNDO_CHANGED_SINCE; i < UNDO_ACTION_COUNT; i++)
         if (result.counts[i] > 0)
             return EXIT_DAMAGED;
