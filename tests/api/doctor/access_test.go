@@ -139,9 +139,9 @@ func TestDoctorExplainsLostAccessAndLostRules(t *testing.T) {
 
 	paste(m1, purge)
 	harness.Await(t, "both hosts to record the deletion", func() bool {
-		return hasRecorded(m1, "shop") && hasRecorded(m2, "shop")
+		return hasRecorded(m1, "shop") && hasRecorded(m2, "shop") &&
+			strings.HasSuffix(await(m1, "^deleted-roles ", true).Remedy, "/deleted-roles on m1, m2.")
 	})
-	harness.RequireText(t, await(m1, "^deleted-roles ", true).Remedy, "/deleted-roles on m1, m2.")
 	harness.Must(t, os.Remove(m1.File("deleted-roles")))
 	harness.Must(t, os.Remove(m2.File("deleted-roles")))
 	await(m1, "^deleted-roles ", false)
