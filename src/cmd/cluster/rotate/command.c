@@ -125,8 +125,8 @@ static int end_step(struct rotate_command *rotate, struct errmsg *msg)
         err = await_reload(rotate, msg);
     if (err == 0 && print_rotation(rotate, msg) < 0)
         (void)fprintf(rotate->report,
-                      "This host has taken the step. The others are not shown: "
-                      "%s.\n",
+                      "Nothing is left to do for this step on this host. The "
+                      "others could not be checked: %s.\n",
                       msg->text);
     return err;
 }
