@@ -34,6 +34,9 @@ static const char *etcdctl_variables(struct tool_connection *connection,
     struct buf out = {0};
     const char *text;
 
+    /* etcdctl would prefer the SRV records to the endpoints of a remedy. */
+    if (getenv("ETCDCTL_DISCOVERY_SRV") != NULL)
+        buf_printf(&out, " ETCDCTL_DISCOVERY_SRV=");
     add_etcdctl_variable(&out, "ETCDCTL_CACERT", config->ca_file);
     add_etcdctl_variable(&out, "ETCDCTL_CERT", config->cert_file);
     add_etcdctl_variable(&out, "ETCDCTL_KEY", config->key_file);

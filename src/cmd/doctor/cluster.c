@@ -156,8 +156,7 @@ static int examine_without_login(struct collector *c, struct errmsg *msg)
 static const char *full_url(struct collector *c, const char *endpoint)
 {
     const struct client_config *config = &c->connection->config;
-    bool tls = config->skip_verify || config->ca_file != NULL ||
-               config->cert_file != NULL;
+    bool tls = client_config_has_tls(config);
     char *url;
     const char *copy;
 
