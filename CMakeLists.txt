@@ -205,7 +205,7 @@ chorad_group(cmd)
 # dispatch the list of commands.
 chorad_module(cli config server_image discovery client snapshot json managed
   HEADERS cmd/cli.h cmd/flags.h cmd/common_flags.h cmd/backup_flags.h cmd/connection.h
-    cmd/image.h cmd/member_defaults.h cmd/member_settings.h cmd/typed_prefix.h)
+    cmd/image.h cmd/journal.h cmd/member_defaults.h cmd/member_settings.h cmd/typed_prefix.h)
 chorad_module(offline cli config auth mvcc alarm cluster wal continuity import
   HEADERS cmd/offline.h)
 chorad_module(restore_new_member offline DIR restore/new_member HEADERS cmd/restore.h)

@@ -1,39 +1,7 @@
 /* Reads from the journal why the latest run of chorad.service has failed. */
 #include "internal.h"
 
-#include <fcntl.h>
-#include <spawn.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#define JOURNAL_READ_BYTES 65536
-
-/* Appends the service's last lines. The output is empty after any failure. */
-static void read_journal(struct buf *out)
-{
-    const char *const argv[] = {"journalctl",   "--unit=chorad", "--lines=200",
-                                "--output=cat", "--quiet",       NULL};
-    posix_spawn_file_actions_t actions;
-    bool is_running;
-    ssize_t len;
-    int fds[2];
-    pid_t pid;
-
-    if (pipe2(fds, O_CLOEXEC) != 0)
-        return;
-    (void)posix_spawn_file_actions_init(&actions);
-    (void)posix_spawn_file_actions_adddup2(&actions, fds[1], STDOUT_FILENO);
-    is_running = posix_spawnp(&pid, argv[0], &actions, NULL,
-                              (char *const *)(uintptr_t)argv, environ) == 0;
-    (void)posix_spawn_file_actions_destroy(&actions);
-    (void)close(fds[1]);
-    while ((len = read(fds[0], buf_reserve(out, JOURNAL_READ_BYTES),
-                       JOURNAL_READ_BYTES)) > 0)
-        out->len += (size_t)len;
-    (void)close(fds[0]);
-    if (is_running)
-        (void)waitpid(pid, NULL, 0);
-}
+#include "cmd/journal.h"
 
 static const char *logged_text(const struct json_object *line, const char *name)
 {
@@ -68,7 +36,7 @@ bool doctor_read_last_failure(struct errmsg *failure)
     struct buf journal = {0};
 
     failure->text[0] = '\0';
-    read_journal(&journal);
+    journal_read_service(0, &journal);
     buf_append(&journal, "", 1);
     for (char *rest = (char *)journal.data; rest != NULL;) {
         struct json_object *line =

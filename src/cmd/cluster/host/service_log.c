@@ -1,26 +1,19 @@
 /* Finds in the server log why the service's member did not start. */
 #include "cmd/cluster/host.h"
 
-#include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/units.h"
 #include "chorad/json.h"
+#include "cmd/journal.h"
 
 #include <ctype.h>
 #include <fcntl.h>
-#include <inttypes.h>
-#include <poll.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #define SERVICE_LOG_BYTES_MAX ((size_t)1 << 20)
-#define JOURNAL_WAIT_NS (5 * NS_PER_S)
-#define JOURNAL_POLL_MS 100
 /* The journal can store a line shortly after systemctl has returned. */
 #define JOURNAL_DELAY_NS (300 * NS_PER_MS)
 #define JSON_LEVEL "{\"level\":\""
@@ -119,51 +112,6 @@ bool service_log_find_reason(char *log, int64_t since_s, struct errmsg *reason)
     return true;
 }
 
-static void read_journal_pipe(int fd, struct buf *log)
-{
-    uint64_t deadline_ns = clock_mono_ns() + JOURNAL_WAIT_NS;
-    struct pollfd output = {.fd = fd, .events = POLLIN};
-    char chunk[4096];
-    ssize_t len = 1;
-
-    while (len > 0 && log->len < SERVICE_LOG_BYTES_MAX &&
-           clock_mono_ns() < deadline_ns)
-        if (poll(&output, 1, JOURNAL_POLL_MS) == 1 &&
-            (len = read(fd, chunk, sizeof(chunk))) > 0)
-            buf_append(log, chunk, (size_t)len);
-}
-
-static void read_service_journal(int64_t since_s, struct buf *log)
-{
-    char *since = mem_printf("--since=@%" PRId64, since_s);
-    const char *argv[] = {"journalctl", "-u",         "chorad", "-o",
-                          "cat",        "-n",         "500",    "-q",
-                          since,        "--no-pager", NULL};
-    posix_spawn_file_actions_t actions;
-    int ends[2];
-    pid_t pid;
-
-    (void)nanosleep(&(struct timespec){.tv_nsec = JOURNAL_DELAY_NS}, NULL);
-    if (pipe2(ends, O_CLOEXEC) == 0) {
-        int failure;
-
-        (void)posix_spawn_file_actions_init(&actions);
-        (void)posix_spawn_file_actions_adddup2(&actions, ends[1],
-                                               STDOUT_FILENO);
-        failure = posix_spawnp(&pid, argv[0], &actions, NULL,
-                               (char *const *)(uintptr_t)argv, environ);
-        (void)posix_spawn_file_actions_destroy(&actions);
-        (void)close(ends[1]);
-        if (failure == 0) {
-            read_journal_pipe(ends[0], log);
-            (void)kill(pid, SIGKILL);
-            (void)waitpid(pid, NULL, 0);
-        }
-        (void)close(ends[0]);
-    }
-    free(since);
-}
-
 /* The member can replace the file, so root follows no link and waits for no pipe. */
 static void read_log_file_end(const char *path, struct buf *log)
 {
@@ -210,7 +158,8 @@ void service_log_explain(const struct site *site, int64_t since_s,
     struct errmsg reason = {"read \"journalctl -u chorad\""};
     struct buf log = {0};
 
-    read_service_journal(since_s, &log);
+    (void)nanosleep(&(struct timespec){.tv_nsec = JOURNAL_DELAY_NS}, NULL);
+    journal_read_service(since_s, &log);
     read_service_log_file(site, &log);
     /* A power failure can leave zeros in a log. */
     for (size_t i = 0; i < log.len; i++)
