@@ -1,6 +1,7 @@
 /* Parses a list of records, and each of its lines as any record of credentials. */
 #include "chorad/base/check.h"
 #include "chorad/certificate_table.h"
+#include "chorad/restriction.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -34,6 +35,17 @@ static void check_certificate(const struct certificate_record *record)
     free(role);
 }
 
+/* A role that is stored again must end the report of its deletion. */
+static void check_restriction(struct bytes role)
+{
+    struct restriction restriction;
+
+    if (!restriction_parse_role(role, &restriction))
+        return;
+    CHECK(bytes_has_prefix(role, restriction.stem));
+    CHECK(restriction_is_replaced_by(&restriction, role));
+}
+
 /* With the missing records, a cluster has every known revocation. */
 static void check_lists(struct bytes known, struct bytes present)
 {
@@ -64,6 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         const uint8_t *end = memchr(data + at, '\n', size - at);
 
         len = end != NULL ? (size_t)(end - data) - at : size - at;
+        check_restriction(bytes_of(data + at, len));
         if (revocation_parse_role(bytes_of(data + at, len), &revocation))
             check_revocation(revocation);
         if (!certificate_parse_role(bytes_of(data + at, len), &record))

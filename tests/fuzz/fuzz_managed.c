@@ -3,6 +3,7 @@
 #include "chorad/managed.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/env_file_systemd.h"
 #include "chorad/managed_rotation.h"
 
 #include <stdlib.h>
@@ -46,6 +47,19 @@ static void fuzz_env_file(struct bytes input)
     buf_close(&text);
 }
 
+/* A file that systemd ignores must come with a reason. */
+static void fuzz_systemd_file(struct bytes input)
+{
+    struct env_list variables = {0};
+    struct errmsg mistake = {""};
+
+    CHECK(env_file_parse_systemd(input, &variables, &mistake) == 0 ||
+          mistake.text[0] != '\0');
+    for (size_t i = 0; i < variables.count; i++)
+        CHECK(strpbrk(variables.items[i].name, "\n= ") == NULL);
+    env_list_close(&variables);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes input = bytes_of(data, size);
@@ -74,6 +88,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     managed_grant_close(&grant);
     fuzz_env_file(input);
+    fuzz_systemd_file(input);
     /* The line is decoded before the host's files are read. */
     CHECK(rotation_accept("/dev/null", input, &msg) < 0);
     return 0;
