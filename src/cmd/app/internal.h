@@ -36,9 +36,6 @@ int app_session_run(const struct invocation *call,
                     const struct connection_options *connection,
                     int (*run)(struct app_session *s));
 
-/* Prints "Warning: ", the text and a line break. The command then exits with EXIT_DAMAGED. */
-void app_warn(struct app_session *s, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
 /* Sets *out to another user that has the role with the application's name, or to NULL. */
 int app_find_sharer(struct app_session *s, const char **out);
 
@@ -104,8 +101,11 @@ bool app_is_application(const char *user, const struct admin_names *roles);
 bool app_is_requested(const struct flag_list *prefixes,
                       const Authpb__Permission *permission);
 
-/* ---- caution.c ---- */
+/* ---- warning.c ---- */
 
+/* Prints "Warning: ", the text and a line break. The command then exits with EXIT_DAMAGED. */
+void app_warn(struct app_session *s, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 /* Prints a warning as app_warn does, but leaves the exit status as it is. It is for a command
  * that has done what was typed, which may not be what was meant. */
 void app_caution(const char *format, ...) __attribute__((format(printf, 1, 2)));

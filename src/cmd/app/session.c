@@ -4,25 +4,11 @@
 #include "chorad/base/quote.h"
 #include "chorad/host_identity.h"
 
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* Leaves space in a role's name for the rest of a record. */
 #define NAME_BYTES_MAX 400
-
-void app_warn(struct app_session *s, const char *format, ...)
-{
-    va_list arguments;
-
-    (void)fflush(stdout);
-    (void)fputs("Warning: ", stderr);
-    va_start(arguments, format);
-    (void)vfprintf(stderr, format, arguments);
-    va_end(arguments);
-    (void)fputc('\n', stderr);
-    s->is_incomplete = true;
-}
 
 int app_find_sharer(struct app_session *s, const char **out)
 {
