@@ -49,6 +49,7 @@ static void slips_are_refused(void **state)
         {"max-learners=0", "max-learners=2"},
         {"grpc-keepalive-timeout=20ms", "grpc-keepalive-timeout=0"},
         {"grpc-keepalive-min-time=1h", "grpc-keepalive-min-time=1s"},
+        {"compaction-sleep-interval=10m", "compaction-sleep-interval=10ms"},
         {"bcrypt-cost=3", "bcrypt-cost=4"},
         {"bcrypt-cost=31", "bcrypt-cost=12"},
         {"auth-token-ttl=1", "auth-token-ttl=0"},

@@ -67,6 +67,9 @@ static const struct plausible_range {
      "500ms"},
     {"watch-progress-notify-interval", 100 * PLAUSIBLE_MS, INFINITY, true,
      "would flood the watches with notifications. Use at least 100ms"},
+    {"compaction-sleep-interval", 0, 10 * PLAUSIBLE_S, true,
+     "would make a compaction take hours; m means minutes. Use at most 10s, "
+     "such as 10ms"},
     {"bcrypt-cost", 4, INFINITY, false,
      "would be replaced by the default. Use 4 to 15"},
     {"bcrypt-cost", 0, 15, false,

@@ -15,13 +15,29 @@
 /* The member checks its settings file more often than this. */
 #define SETTINGS_CHECK_S 3
 
+/* Turns the result of a check for implausible values into a warning if --force is given. */
+static int judge_harm(struct set_command *set, int err,
+                      const struct errmsg *harm, struct errmsg *msg)
+{
+    if (err == 0)
+        return 0;
+    if (!set->options->force)
+        return err_set(msg, ERR_INVALID, "%s (--force sets it anyway)",
+                       harm->text);
+    (void)fprintf(stderr, "Warning: %s.\n", harm->text);
+    set->is_in_doubt = true;
+    return 0;
+}
+
 /* The server ignores some variables that may be meant for another program, but refuses the same
  * value in a flag. A valid value that waits for another setting, as those of the backup do for
  * its URL, passes. */
-static int check_ignored_value(const struct env_entry *given,
+static int check_ignored_value(struct set_command *set,
+                               const struct env_entry *given,
                                struct errmsg *msg)
 {
     struct env_list alone = {0};
+    struct errmsg harm;
     struct config config;
     int err;
 
@@ -32,7 +48,8 @@ static int check_ignored_value(const struct env_entry *given,
     env_list_set(&alone, given->name, given->value);
     err = server_flags_load(&alone, &config, msg);
     if (err == 0)
-        err = plausible_check_flag(&config, given->name, msg);
+        err = judge_harm(set, plausible_check_flag(&config, given->name, &harm),
+                         &harm, msg);
     if (err == 0)
         (void)fprintf(
             stderr, "Warning: --%s has no effect until --%s is set.\n",
@@ -70,17 +87,15 @@ int set_check_values(struct set_command *set, struct errmsg *msg)
         const struct env_entry *given = &set->given.items[i];
 
         if (given->value[0] != '\0' && !config_is_set(&config, given->name))
-            err = check_ignored_value(given, msg);
+            err = check_ignored_value(set, given, msg);
     }
-    if (err == 0 && plausible_check(&config, &set->given, &harm) < 0)
-        err = err_set(msg, ERR_INVALID, "%s%s", harm.text,
-                      set->options->force ? "" : " (--force sets it anyway)");
+    if (err == 0)
+        err = judge_harm(set, plausible_check(&config, &set->given, &harm),
+                         &harm, msg);
     config_close(&config);
-    set->corrects_harm = err == 0 && had_harmful_value(set);
-    if (err == 0 || !set->options->force)
-        return err;
-    (void)fprintf(stderr, "Warning: %s.\n", msg->text);
-    return 0;
+    set->corrects_harm =
+        err == 0 && !set->is_in_doubt && had_harmful_value(set);
+    return err;
 }
 
 /* A sole voter passes, because no restart of it could keep the cluster available. */

@@ -185,6 +185,10 @@ static void print_result(struct set_command *set, bool has_restarted)
                      "so it refuses new data. Set a larger "
                      "quota-backend-bytes.\n",
                      name);
+    else if (has_restarted && set->is_in_doubt)
+        (void)printf("%s has restarted. Because of the warning above, check "
+                     "that your clients still work with it.\n",
+                     name);
     else if (has_restarted && has_alarm)
         (void)printf("%s has restarted with the new settings.\n", name);
     else if (has_restarted)

@@ -31,8 +31,10 @@ struct set_command {
     struct settings_version old;
     struct settings_version new;
     uint64_t timeout_ns;
-    bool
-        corrects_harm; /* a given flag had a value that plausible_check refuses */
+    /* A given flag had a value that plausible_check refuses. */
+    bool corrects_harm;
+    /* A warning has been printed that forbids calling the result healthy. */
+    bool is_in_doubt;
 };
 
 /* ---- files.c ---- */

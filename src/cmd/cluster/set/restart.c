@@ -137,8 +137,7 @@ static void survive_signals(void)
 }
 
 /* --listen-client-http-urls moves the page that has the member's settings. */
-static int compare_after_restart(const struct set_command *set,
-                                 struct errmsg *msg)
+static int compare_after_restart(struct set_command *set, struct errmsg *msg)
 {
     int err = set_check_in_effect(set, msg);
 
@@ -148,11 +147,12 @@ static int compare_after_restart(const struct set_command *set,
                   "Warning: the settings that %s runs with were not compared "
                   "with the new ones: %s.\n",
                   set->survey.host.name, msg->text);
+    set->is_in_doubt = true;
     return 0;
 }
 
-static int save_and_restart(const struct set_command *set,
-                            enum member_health before, struct errmsg *msg)
+static int save_and_restart(struct set_command *set, enum member_health before,
+                            struct errmsg *msg)
 {
     enum member_health after;
     int err;

@@ -59,6 +59,9 @@ rm $settings
 try init init --name m1 --host 127.0.0.1 --heartbeat-interval 10 --election-timeout 100
 
 try no-writes set --force max-request-bytes=32
+try forced-invalid set --force auto-defrag=yes
+try forced-harm set --force max-request-bytes=1000
+try forced-undo set max-request-bytes=
 try port set listen-metrics-urls=http://127.0.0.1:2380
 try log-file set listen-metrics-urls=http://127.0.0.1:2380 log-outputs=/var/lib/chorad/log log-format=console
 touch /run/interrupt
