@@ -46,8 +46,9 @@ void export_warn_of_rules(struct store *store)
     if (users.len > 0)
         (void)fprintf(stderr,
                       "Warning: etcd accepts the revoked certificates of these "
-                      "users:%.*s. Before you start it, delete each user that "
-                      "still exists, or replace the CA.\n",
+                      "users:%.*s. Before you start etcd, replace the CA. Or "
+                      "delete those users and export again; an application "
+                      "that has been renewed then needs another name.\n",
                       (int)users.len, (const char *)users.data);
     if (peers > 0)
         (void)fputs("Warning: etcd accepts the peer certificates of removed "
