@@ -61,8 +61,10 @@ struct tool_connection {
     int64_t timeout_ns; /* of one request */
     /* If the endpoint is the member of this managed host: its cluster directory. Else NULL. */
     const char *host_dir;
-    /* If the endpoint is the command's own member: where else to run the command. Else NULL. */
-    const char *other_place;
+    /* These two are for tool_connection_advise. The text is NULL unless the command is for its
+     * own member. */
+    const char *advice_if_closed;
+    bool uses_peer;
     struct arena arena; /* owns the strings */
 };
 
@@ -85,9 +87,12 @@ int tool_discover_endpoints(const struct connection_options *options,
 
 /* ---- connection_host.c ---- */
 
-/* tool_connection_init for a command with OWN_MEMBER_FLAG. On a managed host, it uses the admin
- * certificate unless the flags name another cluster, and the endpoint of tool_serving_host.
- * Prints an error, and returns an `enum exit_code`. */
+/* Calls tool_connection_init. On a managed host, it then takes the admin certificate and the
+ * endpoint of tool_serving_host, unless the flags name another cluster. */
+int tool_connection_open(struct tool_connection *connection,
+                         const struct connection_options *options,
+                         struct errmsg *msg);
+/* The same, but prints an error, and returns an `enum exit_code`. */
 int tool_connection_find(struct tool_connection *connection,
                          const struct connection_options *options);
 /* The same for the doctor, which examines this host's member even if it does not serve, or if

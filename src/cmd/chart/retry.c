@@ -71,7 +71,7 @@ int retry_run(struct retry *retry, const struct retry_options *options,
         return err;
     /* The first process of a container ignores SIGTERM by default. */
     (void)signal(SIGTERM, exit_by_signal);
-    err = tool_connection_init(&retry->connection, &options->connection,
+    err = tool_connection_open(&retry->connection, &options->connection,
                                &retry->msg);
     /* The client must not repeat a request, because each attempt chooses its
      * change from the current state. */

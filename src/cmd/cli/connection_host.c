@@ -166,22 +166,20 @@ static const char *find_host_dir(struct tool_connection *connection,
 
 static int find_own_endpoint(struct tool_connection *connection,
                              const struct connection_options *options,
-                             bool only_reads)
+                             bool only_reads, struct errmsg *msg)
 {
-    struct errmsg msg = {""};
-    int err = tool_connection_init(connection, options, &msg);
+    int err = tool_connection_init(connection, options, msg);
 
     if (err < 0)
-        return err == ERR_INVALID ? tool_misuse(msg.text) : tool_fail(&msg);
+        return err;
     if (options->dir != NULL &&
         (flag_is_given(tool_target(options)) || flag_is_given(options->key) ||
          flag_is_given(options->cacert) || flag_is_given(options->cert)))
-        return tool_misuse("--dir selects the endpoint and the certificates; "
-                           "omit it, or omit those flags");
+        return err_set(msg, ERR_INVALID,
+                       "--dir selects the endpoint and the certificates; "
+                       "omit it, or omit those flags");
     if (options->dir != NULL)
-        return use_member_in(connection, options->dir, &msg) < 0
-                   ? tool_fail(&msg)
-                   : EXIT_OK;
+        return use_member_in(connection, options->dir, msg) < 0 ? ERR_IO : 0;
     if (may_use_host(connection, options)) {
         try_admin_files(connection);
         if (connection->config.ca_file == NULL &&
@@ -189,48 +187,73 @@ static int find_own_endpoint(struct tool_connection *connection,
             use_default_host(connection);
     }
     connection->host_dir = find_host_dir(connection, tool_target(options));
-    return EXIT_OK;
+    return 0;
 }
 
-int tool_connection_find_host(struct tool_connection *connection,
-                              const struct connection_options *options)
+static const char *advise_for_platform(const struct connection_options *options)
 {
-    return find_own_endpoint(connection, options, true);
-}
+    static const char *const texts[] = {
+        [MEMBER_ON_HOST] = "Start it, run the command on another member's "
+                           "host, or pass a running member in --endpoints.",
+        [MEMBER_IN_CONTAINER] = "Run the command in a running member's "
+                                "container, with \"docker compose exec\".",
+        [MEMBER_IN_POD] = "Run the command in a running member's pod, with "
+                          "\"kubectl exec\"."};
 
-static const char *find_other_place(const struct tool_connection *connection,
-                                    const struct connection_options *options)
-{
-    static const char *const places[] = {
-        [MEMBER_ON_HOST] = "on another member's host",
-        [MEMBER_IN_CONTAINER] =
-            "in a running member's container, with \"docker compose exec\"",
-        [MEMBER_IN_POD] = "in another member's pod, with \"kubectl exec\""};
-
-    if (connection->host_dir != NULL)
-        return places[MEMBER_ON_HOST];
     return options->member != NULL &&
                    tool_target(options).origin == FLAG_FROM_DEFAULT
-               ? places[options->member->platform]
+               ? texts[options->member->platform]
                : NULL;
+}
+
+int tool_connection_open(struct tool_connection *connection,
+                         const struct connection_options *options,
+                         struct errmsg *msg)
+{
+    int err = find_own_endpoint(connection, options, false, msg);
+    char *url;
+
+    if (err < 0)
+        return err;
+    if (connection->host_dir == NULL) {
+        connection->advice_if_closed = advise_for_platform(options);
+        return 0;
+    }
+    url = tool_serving_host(connection->host_dir,
+                            connection->config.endpoints[0]);
+    connection->uses_peer = strcmp(url, connection->config.endpoints[0]) != 0;
+    connection->advice_if_closed =
+        "No other member has served this host either, so the cluster may lack "
+        "a quorum. Run \"chorad doctor\". If the others are healthy, run the "
+        "command on another member's host.";
+    err = tool_connection_set_endpoints(connection, url, msg);
+    free(url);
+    return err;
+}
+
+static int report_connection_error(int err, const struct errmsg *msg)
+{
+    if (err == 0)
+        return EXIT_OK;
+    return err == ERR_INVALID ? tool_misuse(msg->text) : tool_fail(msg);
 }
 
 int tool_connection_find(struct tool_connection *connection,
                          const struct connection_options *options)
 {
-    int code = find_own_endpoint(connection, options, false);
-    char *url;
+    struct errmsg msg = {""};
 
-    if (code != EXIT_OK)
-        return code;
-    connection->other_place = find_other_place(connection, options);
-    if (connection->host_dir == NULL)
-        return EXIT_OK;
-    url = tool_serving_host(connection->host_dir,
-                            connection->config.endpoints[0]);
-    (void)tool_connection_set_endpoints(connection, url, NULL);
-    free(url);
-    return EXIT_OK;
+    return report_connection_error(
+        tool_connection_open(connection, options, &msg), &msg);
+}
+
+int tool_connection_find_host(struct tool_connection *connection,
+                              const struct connection_options *options)
+{
+    struct errmsg msg = {""};
+
+    return report_connection_error(
+        find_own_endpoint(connection, options, true, &msg), &msg);
 }
 
 /* ---- advice ---- */
@@ -259,10 +282,14 @@ void tool_connection_advise(const struct tool_connection *connection, int code)
                     "run this as root with --dir /etc/chorad. With "
                     "--endpoints, also pass --cacert, --cert and --key.\n",
                     stderr);
-    else if (connection->other_place != NULL &&
+    else if (connection->uses_peer)
+        (void)fputs("If this host has been removed from the cluster, its "
+                    "certificate has no rights. In that case, run the command "
+                    "on a member's host.\n",
+                    stderr);
+    else if (connection->advice_if_closed != NULL &&
              endpoint_is_closed(connection->config.endpoints[0]))
-        (void)fprintf(stderr,
-                      "No member listens at %s. Start it, run the command %s, "
-                      "or pass a running member in --endpoints.\n",
-                      connection->config.endpoints[0], connection->other_place);
+        (void)fprintf(stderr, "No member listens at %s. %s\n",
+                      connection->config.endpoints[0],
+                      connection->advice_if_closed);
 }

@@ -32,6 +32,8 @@ func TestCommandsWhileTheMemberIsDown(t *testing.T) {
 		"variables":        viaPeer + `.*shop.*status 0`,
 		"invalid settings": viaPeer + `.*shop.*status 0`,
 		"remove":           viaPeer + `.*certificates are revoked.*status 0`,
+		"enable-auth":      viaPeer + `.*authentication failed.*status 1`,
+		"removed":          viaPeer + `.*has been removed from the cluster.*status 1`,
 		"other endpoint":   `^Error: .*status 1`,
 		"other server":     `status 0`,
 		"no other member":  `run the command on another member's host.*status 1`,

@@ -46,6 +46,7 @@ wait $m1 || true
 try stopped ./chorad app revoke shop
 try dir ./chorad app renew shop --dir /etc/chorad
 try certs ./chorad certs client shop --out certs
+try enable-auth ./chorad cluster enable-auth --user root:wrong
 try variables with_variables ./chorad app list
 try "other endpoint" with_variables ETCDCTL_ENDPOINTS=https://127.0.0.1:9479 ./chorad app list --command-timeout 1s
 echo ETCD_SNAPSHOT_COUNT=many >>/etc/default/chorad
@@ -58,6 +59,7 @@ kill $!
 wait $! || true
 
 try remove ./chorad cluster remove m1
+try removed ./chorad app list
 kill -KILL "${others[@]}"
 wait
 try "no other member" ./chorad app list --dir m3 --command-timeout 1s
