@@ -5,6 +5,8 @@
  * an intruder or lock an application out. */
 #include "internal.h"
 
+#include "chorad/host_identity.h"
+
 #include <math.h>
 #include <string.h>
 
@@ -105,8 +107,14 @@ static const char *describe_refused(struct diagnosis *d,
                                     enum refusal_reason reason,
                                     const struct refused_user *user)
 {
+    const char *advice = refusal_texts[reason].advice;
     const char *text = "A client";
+    char host[MANAGED_NAME_SIZE];
 
+    if (host_identity_parse(user->name, host))
+        advice =
+            " That name belongs to a managed host. Unless the host has been "
+            "removed, run \"chorad doctor\" there.";
     if (user->name[0] != '\0')
         text = diagnosis_format(d,
                                 refusal_name_is_claimed(reason)
@@ -122,7 +130,7 @@ static const char *describe_refused(struct diagnosis *d,
         user->count == 1 ? "once"
                          : diagnosis_format(d, "%.0f times", user->count),
         set_names(d, user->members), user->age_s, refusal_texts[reason].cause,
-        refusal_texts[reason].advice);
+        advice);
 }
 
 static void note_refusals(struct diagnosis *d, enum refusal_reason reason)

@@ -221,7 +221,11 @@ static void print_next_step(FILE *out, const struct buf names[STAGE_COUNT + 1],
 
     while (least < HAS_FINISHED && names[least].len == 0)
         least++;
-    if (least == HAS_FINISHED)
+    if (least == HAS_FINISHED && names[HAS_FINISHED].len == 0)
+        (void)fputs("No host has reported its stage. Run \"" ROTATE_COMMAND
+                    "\" again in a few seconds.\n",
+                    out);
+    else if (least == HAS_FINISHED)
         (void)fputs(
             names[STAGE_COUNT].len > 0
                 ? "No rotation is in progress on the hosts that respond.\n"
