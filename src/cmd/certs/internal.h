@@ -59,6 +59,9 @@ int certs_announce_cas(const char *dir, struct bytes bundle,
  * only for a file that is meant as a list, but cannot be read as one. */
 int certs_add_file(struct crl_set *lists, const char *path, bool *is_list,
                    struct errmsg *msg);
+/* The same for each file of a directory. */
+int certs_add_directory(struct crl_set *lists, const char *dir,
+                        struct errmsg *msg);
 /* Adds the lists beside the CA, and those that the settings of a member name. `member` may be
  * NULL. */
 int certs_add_known_lists(struct crl_set *lists, const char *ca_dir,

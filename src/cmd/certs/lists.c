@@ -3,6 +3,7 @@
 
 #include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
+#include "chorad/base/trim.h"
 #include "chorad/managed.h"
 #include "chorad/pki.h"
 #include "cmd/member_settings.h"
@@ -12,14 +13,20 @@
 #include <string.h>
 #include <sys/stat.h>
 
-static bool is_named_as_list(const char *path)
+static bool has_extension(const char *path, const char *wanted)
 {
     const char *extension = strrchr(path, '.');
+
+    return extension != NULL && strcasecmp(extension, wanted) == 0;
+}
+
+static bool is_named_as_list(const char *path)
+{
     const char *slash = strrchr(path, '/');
     const char *name = slash != NULL ? slash + 1 : path;
 
-    return (extension != NULL && strcasecmp(extension, ".crl") == 0) ||
-           strcasecmp(name, "crl.pem") == 0 || strcasecmp(name, "crl.der") == 0;
+    return has_extension(path, ".crl") || strcasecmp(name, "crl.pem") == 0 ||
+           strcasecmp(name, "crl.der") == 0;
 }
 
 int certs_add_file(struct crl_set *lists, const char *path, bool *is_list,
@@ -32,7 +39,9 @@ int certs_add_file(struct crl_set *lists, const char *path, bool *is_list,
     int err;
 
     *is_list = false;
-    if (stat(path, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size == 0)
+    /* A broken link with a list's name is an error of the read. */
+    if (stat(path, &st) != 0 ? !must_be_list
+                             : !S_ISREG(st.st_mode) || st.st_size == 0)
         return 0;
     err = file_read(path, CRL_FILE_BYTES_MAX, &data, msg);
     if (err == 0 && data.len > 0) {
@@ -41,9 +50,12 @@ int certs_add_file(struct crl_set *lists, const char *path, bool *is_list,
         crl_set_add_certificates(lists, content);
         err = crl_set_add_lists(lists, path, content, msg);
         *is_list = err == 0;
-        /* A user's certificate can have the name crl.pem. */
+        /* A user's certificate can have the name crl.pem, and a note can quote the marker. */
         must_be_list =
-            memmem(data.data, data.len, marker, strlen(marker)) != NULL ||
+            (memmem(data.data, data.len, marker, strlen(marker)) != NULL &&
+             (has_extension(path, ".pem") ||
+              bytes_has_prefix(trim_text(content),
+                               bytes_of_string("-----")))) ||
             (must_be_list &&
              tls_inspect(content, NULL, &(struct tls_cert_facts){0}, NULL) < 0);
     }
@@ -55,8 +67,8 @@ int certs_add_file(struct crl_set *lists, const char *path, bool *is_list,
     return 0;
 }
 
-static int add_lists_beside_ca(struct crl_set *lists, const char *dir,
-                               struct errmsg *msg)
+int certs_add_directory(struct crl_set *lists, const char *dir,
+                        struct errmsg *msg)
 {
     struct dir_list list;
     int err = dir_list_read(&list, dir, msg);
@@ -153,7 +165,7 @@ int certs_add_known_lists(struct crl_set *lists, const char *ca_dir,
                           const struct tls_pair *ca, struct errmsg *msg)
 {
     struct member_settings *owner = find_member_of_ca(ca_dir);
-    int err = add_lists_beside_ca(lists, ca_dir, msg);
+    int err = certs_add_directory(lists, ca_dir, msg);
 
     if (err == 0)
         err = add_lists_of_member(lists, member, ca, msg);

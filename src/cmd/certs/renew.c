@@ -9,6 +9,7 @@
 #include <fts.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 struct certs_renew_options {
     struct signing_options signing;
@@ -92,14 +93,18 @@ static int compare_entries(const FTSENT **a, const FTSENT **b)
     return strcmp((*a)->fts_name, (*b)->fts_name);
 }
 
-/* A link can lead to a list, but a renewal would replace the link. */
+/* A link can lead to a list or to a directory of lists, but a renewal would replace the link. */
 static int read_entry(struct renewal *renewal, const FTSENT *entry,
                       struct errmsg *msg)
 {
     const char *extension = strrchr(entry->fts_name, '.');
+    struct stat target;
     bool is_list;
     int err = certs_add_file(renewal->lists, entry->fts_path, &is_list, msg);
 
+    if (err == 0 && entry->fts_info == FTS_SL &&
+        stat(entry->fts_path, &target) == 0 && S_ISDIR(target.st_mode))
+        return certs_add_directory(renewal->lists, entry->fts_path, msg);
     if (entry->fts_info == FTS_F && !is_list && extension != NULL &&
         strcmp(extension, ".pem") == 0) {
         const char *path = arena_strdup(&renewal->arena, entry->fts_path);

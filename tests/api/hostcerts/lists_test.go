@@ -54,6 +54,13 @@ func TestRenewalSkipsListedKeys(t *testing.T) {
 		renew(c.env...).Expect(t, 3, skipped)
 		harness.Must(t, os.Remove(c.path))
 	}
+	harness.WriteFile(t, out+"/README", "A list starts with -----BEGIN X509 CRL-----\n", 0o600)
+	harness.WriteFile(t, elsewhere+"/lists/list", text, 0o600)
+	harness.Must(t, os.Symlink(elsewhere+"/lists", out+"/ca.crl"))
+	renew().Expect(t, 3, skipped)
+	harness.Must(t, os.RemoveAll(elsewhere+"/lists"))
+	renew().Expect(t, 1, "nothing was renewed.*ca.crl")
+	harness.Must(t, os.Remove(out+"/ca.crl"))
 	renew(member...).Expect(t, 1, "nothing was renewed")
 	harness.WriteFile(t, out+"/list.txt", text[:len(text)/2], 0o600)
 	renew().Expect(t, 1, "nothing was renewed.*list.txt")
