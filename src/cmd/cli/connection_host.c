@@ -200,8 +200,13 @@ static const char *advise_for_platform(const struct connection_options *options)
         [MEMBER_IN_POD] = "Run the command in a running member's pod, with "
                           "\"kubectl exec\"."};
 
-    return options->member != NULL &&
-                   tool_target(options).origin == FLAG_FROM_DEFAULT
+    const struct flag_text target = tool_target(options);
+
+    if (options->member == NULL || flag_is_given(target))
+        return NULL;
+    /* A container's variables name its own member. */
+    return target.origin == FLAG_FROM_DEFAULT ||
+                   options->member->platform != MEMBER_ON_HOST
                ? texts[options->member->platform]
                : NULL;
 }

@@ -49,6 +49,9 @@ func TestCommandsWhileTheMemberIsDown(t *testing.T) {
 
 func TestAdviceInAContainerWithoutItsMember(t *testing.T) {
 	t.Parallel()
-	newContainer(t).exec("chorad app revoke shop --command-timeout 1s").Expect(t, 1,
-		`No member listens at .* in a running member's container`)
+	c := newContainer(t)
+	for _, variable := range []string{"", "ETCDCTL_ENDPOINTS=" + c.url("http", "127.0.0.1")} {
+		c.exec(variable+" chorad app revoke shop --command-timeout 1s").Expect(t, 1,
+			`No member listens at .* in a running member's container`)
+	}
 }
