@@ -11,14 +11,18 @@
 
 #include <string.h>
 
-/* These bound the output and the time in a cluster that has a user for each of many agents. */
-#define NAMED_MAX 20
+/* These bound the output and the time in a cluster that has a user for each of many agents.
+ * Each user costs two requests, so only a prefix with a slip is compared with all of them. */
+#define NAMED_MAX 5
+#define ROUTINE_USERS_MAX 100
 #define SEARCH_NS (10 * NS_PER_S)
 
 struct overlap_search {
     struct app_session *s;
     const struct app_request *request;
     bool is_doubtful[FLAG_LIST_MAX]; /* for each prefix */
+    bool is_shared[FLAG_LIST_MAX];
+    bool has_slip;
     size_t found;
 };
 
@@ -108,13 +112,16 @@ static void compare_with_permission(struct overlap_search *search,
         struct bytes prefix = bytes_of_string(prefixes->items[i]);
         enum overlap overlap = find_overlap(permission, prefix);
 
-        search->is_doubtful[i] |=
-            overlap == OVERLAP_PART || overlap == OVERLAP_SAME;
+        /* Agents share a prefix on purpose, so one line is enough. */
+        if (overlap == OVERLAP_SAME && search->is_shared[i])
+            continue;
+        search->is_shared[i] |= overlap == OVERLAP_SAME;
+        search->is_doubtful[i] |= overlap == OVERLAP_PART;
         if (overlap != OVERLAP_NONE && search->found++ < NAMED_MAX)
             app_caution("the prefix %s %s the application %s, which may %s.",
                         word_of(s, prefix),
                         overlap == OVERLAP_PART   ? "covers keys of"
-                        : overlap == OVERLAP_SAME ? "is shared with"
+                        : overlap == OVERLAP_SAME ? "is shared with at least"
                                                   : "is also open to",
                         word_of(s, bytes_of_string(user)),
                         describe_permission(s, permission));
@@ -143,6 +150,8 @@ static int compare_with_users(struct overlap_search *search)
     struct admin_names users = {0};
     int err = admin_list_users(s->admin, &users, &s->msg);
 
+    if (!search->has_slip && users.count > ROUTINE_USERS_MAX)
+        users.count = ROUTINE_USERS_MAX;
     for (size_t i = 0; i < users.count && err == 0; i++) {
         if (clock_mono_ns() > until_ns)
             err = err_set(&s->msg, ERR_TOOBIG,
@@ -152,8 +161,9 @@ static int compare_with_users(struct overlap_search *search)
             err = compare_with_user(search, users.items[i]);
     }
     if (search->found > NAMED_MAX)
-        app_caution("%zu more permissions overlap; see \"chorad app list\".",
-                    search->found - NAMED_MAX);
+        app_caution(
+            "at least %zu more permissions overlap; see \"chorad app list\".",
+            search->found - NAMED_MAX);
     return err;
 }
 
@@ -217,10 +227,12 @@ void app_check_prefixes(struct app_session *s,
     struct overlap_search search = {.s = s, .request = request};
     int err;
 
-    for (size_t i = 0; i < prefixes->count; i++)
+    for (size_t i = 0; i < prefixes->count; i++) {
         search.is_doubtful[i] =
             prefix_warn_of_slip(bytes_of_string(prefixes->items[i])) !=
             PREFIX_PLAIN;
+        search.has_slip |= search.is_doubtful[i];
+    }
     err = compare_with_users(&search);
     for (size_t i = 0; i < prefixes->count; i++) {
         struct bytes prefix = bytes_of_string(prefixes->items[i]);

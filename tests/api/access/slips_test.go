@@ -35,7 +35,7 @@ func TestSlips(t *testing.T) {
 	requireNoText(t, add("ap", "/ap/"), "Warning|other permissions")
 	add("ap", "/ap/config/", "--read-only").Expect(t, 0, "may still read and write the prefix /ap/,")
 	add("other", "/n/", "--prefix", "/zoo/", "--prefix", "/app/", "--prefix", "/o/").Expect(t, 0,
-		`/app/ is shared with the application app.*\n.*/n/ is also open to the application old.*\n.*/zoo/ is also open to .*\nTo take /app/ .*\n$`)
+		`/app/ is shared with at least the application app.*\n.*/n/ is also open to the application old.*\n.*/zoo/ is also open to .*\n$`)
 	add("other", "/q/*", "--limit", "1MB").Expect(t, 0, `(?s)not wildcards.*other '/q/\*' --prefix.*space limit '/q/\*' none`)
 
 	limit := func(args ...string) harness.Result { return p.chorad(append([]string{"space", "limit"}, args...)...) }
