@@ -1,37 +1,45 @@
 /* Composes etcdctl.env, the script that sets etcdctl's variables to the files beside it. Pure.
  *
- * The folder is copied, so the script holds no path. Only some shells tell a script its own path.
+ * The folder is copied, so the script must find it. Only some shells tell a script its own path.
  * The others keep it open at a descriptor from 10 on, which Linux lists in /proc. The last
- * candidate is the current directory. A candidate counts only if it has this script's ID and is
- * beside this user's name, so the script never takes the credentials of another folder.
+ * candidates are the current directory and the folder's first place. A candidate counts only if
+ * it has this script's ID and is not beside another user's name, so the script never takes the
+ * credentials of another application or cluster. A backslash keeps aliases from a command.
+ *
+ * If the script fails, etcdctl gets an endpoint that cannot exist instead of its default one.
  *
  * The script survives an editor or a transfer of Windows. Every line ends in a comment, which
  * takes a carriage return. A byte order mark turns the first line into an unknown command, whose
  * failure that line ignores. */
 #include "internal.h"
 
+#include "chorad/base/crc32c.h"
 #include "chorad/base/quote.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 /* Copies its input without a byte order mark, blanks at the ends of lines and empty lines. */
 static const char read_function[] =
     "chorad_app_read() {\n"
-    "    LC_ALL=C sed \"1s/^$(printf '\\357\\273\\277')//; "
+    "    LC_ALL=C \\sed \"1s/^$(printf '\\357\\273\\277')//; "
     "s/^[[:space:]]*//; s/[[:space:]]*\\$//; /./!d\"\n"
     "}\n";
 
 /* The link of a Kubernetes secret leads into a directory named ..DATE, which an update removes. */
 static const char find_functions[] =
     "chorad_app_try() {\n"
-    "    [ -f \"$1\" ] && head -c 512 <\"$1\" | grep -a \"$chorad_app_id\" "
+    "    [ -f \"$1\" ] && \\head -c 512 <\"$1\" | \\grep -a \"$chorad_app_id\" "
     ">/dev/null || return 1\n"
     "    for file in \"$1\" \"$(readlink -f -- \"$1\")\"; do\n"
     "        dir=$(dirname -- \"$file\")\n"
     "        case ${dir##*/} in ..?*) dir=${dir%/*} ;; esac\n"
-    "        [ \"$(chorad_app_read <\"$dir/user\")\" = "
-    "\"$(printf '%s\\n' \"$chorad_app_user\" | chorad_app_read)\" ] &&\n"
-    "            CDPATH='' cd -- \"$dir\" >/dev/null && pwd && return\n"
+    "        if [ -e \"$dir/user\" ]; then\n"
+    "            [ \"$(chorad_app_read <\"$dir/user\")\" = "
+    "\"$(printf '%s\\n' \"$chorad_app_user\" | chorad_app_read)\" ]\n"
+    "        else\n"
+    "            [ -e \"$dir/endpoints\" ]\n"
+    "        fi && CDPATH='' \\cd -- \"$dir\" >/dev/null && pwd && return\n"
     "    done\n"
     "    return 1\n"
     "}\n"
@@ -45,14 +53,15 @@ static const char find_functions[] =
     "            chorad_app_try \"$open\" && return\n"
     "        done\n"
     "    fi\n"
-    "    chorad_app_try ./etcdctl.env\n"
+    "    chorad_app_try ./etcdctl.env || chorad_app_try "
+    "\"$chorad_app_first/etcdctl.env\"\n"
     "}\n";
 
 /* In a subshell, $$ is the parent, which does not have the script open. */
 static const char load_start[] =
     "chorad_app_load() {\n"
-    "    unset ETCDCTL_ENDPOINTS ETCDCTL_DISCOVERY_SRV "
-    "ETCDCTL_DISCOVERY_SRV_NAME\n"
+    "    export ETCDCTL_ENDPOINTS=unix:///dev/null/etcdctl.env-has-failed\n"
+    "    unset ETCDCTL_DISCOVERY_SRV ETCDCTL_DISCOVERY_SRV_NAME\n"
     "    unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY ETCDCTL_USER "
     "ETCDCTL_PASSWORD ETCDCTL_AUTH_JWT_TOKEN\n"
     "    chorad_app_pid=$$\n"
@@ -60,8 +69,8 @@ static const char load_start[] =
     "        IFS=' ' read -r chorad_app_pid chorad_app </proc/self/stat\n"
     "    fi\n"
     "    if ! chorad_app=$(chorad_app_find 2>/dev/null); then\n"
-    "        echo 'etcdctl.env: cannot find the folder of this script, with "
-    "its file \"user\". Copy the whole folder, cd to it, and run: . "
+    "        echo 'etcdctl.env: cannot find the folder of this script. "
+    "Copy the whole folder, cd to it, and run: . "
     "./etcdctl.env' >&2\n"
     "        return 1\n"
     "    fi\n"
@@ -90,7 +99,8 @@ static const char load_password[] =
 
 static const char end_function[] =
     "chorad_app_end() {\n"
-    "    unset chorad_app chorad_app_id chorad_app_user chorad_app_pid "
+    "    unset chorad_app chorad_app_id chorad_app_user chorad_app_first "
+    "chorad_app_pid "
     "chorad_app_file\n"
     "    unset -f chorad_app_read chorad_app_try chorad_app_find "
     "chorad_app_load chorad_app_end\n"
@@ -106,6 +116,11 @@ static void append_with_comments(struct buf *out, const struct buf *lines)
     }
 }
 
+static uint32_t checksum_of_text(const char *text)
+{
+    return crc32c(0, text, strlen(text));
+}
+
 void app_compose_script(struct buf *out, const struct app_script *script)
 {
     struct buf text = {0};
@@ -115,9 +130,12 @@ void app_compose_script(struct buf *out, const struct app_script *script)
                "FOLDER/etcdctl.env\n"
                "# The line above and the final # signs allow a byte order "
                "mark and CRLF.\n"
-               "chorad_app_id=%s\nchorad_app_user=",
-               script->id);
+               "chorad_app_id=%08" PRIx32 "%08" PRIx32 "\nchorad_app_user=",
+               checksum_of_text(script->user),
+               checksum_of_text(script->endpoints));
     quote_shell_word(&text, bytes_of_string(script->user));
+    buf_printf(&text, "\nchorad_app_first=");
+    quote_shell_word(&text, bytes_of_string(script->dir));
     buf_printf(&text, "\n%s%s%s", read_function, find_functions, load_start);
     if (script->has_ca)
         buf_printf(&text, "    export ETCDCTL_CACERT=\"$chorad_app/ca.pem\"\n");

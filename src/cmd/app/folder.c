@@ -205,17 +205,18 @@ static bool has_ca_file(const struct app_session *s)
 }
 
 static int write_env_file(struct app_session *s,
-                          const struct app_folder *folder)
+                          const struct app_folder *folder,
+                          const char *endpoints)
 {
-    char id[CREDENTIALS_PASSWORD_SIZE];
+    char *path = realpath(folder->dir, NULL);
     struct buf text = {0};
     int err;
 
-    credentials_new_password(id);
     app_compose_script(
         &text,
-        &(struct app_script){.id = id,
-                             .user = s->name,
+        &(struct app_script){.user = s->name,
+                             .endpoints = endpoints,
+                             .dir = path != NULL ? path : folder->dir,
                              .has_ca = has_ca_file(s),
                              .has_certificate = folder->has_certificate,
                              .has_password = folder->password != NULL ||
@@ -223,6 +224,7 @@ static int write_env_file(struct app_session *s,
     err = file_write_atomic(folder_path(s, folder, "etcdctl.env"), text.data,
                             text.len, 0644, &s->msg);
     buf_close(&text);
+    free(path);
     return err;
 }
 
@@ -363,5 +365,5 @@ int app_folder_finish(struct app_session *s, struct app_folder *folder)
     if (err == 0)
         err = write_text_file(s, folder_path(s, folder, "endpoints"), endpoints,
                               0644);
-    return err < 0 ? err : write_env_file(s, folder);
+    return err < 0 ? err : write_env_file(s, folder, endpoints);
 }

@@ -66,8 +66,9 @@ int app_folder_finish(struct app_session *s, struct app_folder *folder);
 /* ---- env_script.c ---- */
 
 struct app_script {
-    const char *id; /* random letters and digits */
     const char *user;
+    const char *endpoints; /* with the user, they identify the folder */
+    const char *dir;       /* its absolute path */
     bool has_ca;
     bool has_certificate;
     bool has_password;

@@ -76,8 +76,9 @@ int certs_split_cas(const char *dir, struct bytes bundle, size_t *count,
     *count = 0;
     while (err == 0 && bundle.len > 0 && take_certificate(&bundle, &cert)) {
         char *path = mem_printf("%s/ca-%zu.pem", dir, ++*count);
+        /* The empty line takes a byte order mark, which would hide the block. */
         char *text =
-            mem_printf("%.*s\n", (int)cert.len, (const char *)cert.data);
+            mem_printf("\n%.*s\n", (int)cert.len, (const char *)cert.data);
 
         err = file_write_atomic(path, text, strlen(text), 0644, msg);
         free(text);

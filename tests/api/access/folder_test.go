@@ -3,6 +3,7 @@ package access
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -40,8 +41,20 @@ func TestCopiedFolder(t *testing.T) {
 				t.Errorf("%s: got %+v, want %q twice", shell, r, want)
 			}
 		}
-		run(`eval "$(cat "$2")" || show`, original).Expect(t, 0, `^\|\|\n.*cd to it`)
+		run(`eval "$(cat "$2")"; show`, original).Expect(t, 0, "^"+regexp.QuoteMeta(original.file("client.key")))
+		run(`alias grep=false cd=false; . "$2"; show`, copied).Expect(t, 0, "^"+regexp.QuoteMeta(copied.file("client.key")))
 	}
+
+	script := original.read(t, "etcdctl.env")
+	app(h, "add", "my web", "--prefix", "/web/", "--out", string(original)).Expect(t, 0, "still has")
+	if original.read(t, "etcdctl.env") != script {
+		t.Error("a repeated command has changed the script")
+	}
+	harness.Must(t, os.Remove(copied.file("user")))
+	copied.etcdctl(t, "get", "/web/key").Expect(t, 0, "value")
+	harness.WriteFile(t, copied.file("user"), "my web\n", 0o600)
+	harness.Must(t, os.Remove(original.file("ca.pem")))
+	harness.Run(t, "dash", "-c", `. "$0"; echo "$ETCDCTL_ENDPOINTS"`, original.file("etcdctl.env")).Expect(t, 0, "^unix:///dev/null/")
 
 	app(h, "renew", "my web", "--out", string(copied)).Expect(t, 0, "now has its certificate.*and its password")
 	if copied.read(t, "password") != original.read(t, "password") {
@@ -60,7 +73,7 @@ func TestCopiedFolder(t *testing.T) {
 	app(h, "add", "other", "--prefix", "/other/", "--out", string(other)).Expect(t, 0, "It was revoked, and now has access again")
 	rotate("start")
 	app(h, renew...).Expect(t, 0, "keytool.* ca-1.pem and ca-2.pem")
-	if "\n"+other.read(t, "ca-1.pem")+other.read(t, "ca-2.pem") != other.read(t, "ca.pem") {
+	if other.read(t, "ca-1.pem")+other.read(t, "ca-2.pem")[1:] != other.read(t, "ca.pem") {
 		t.Error("the CAs' own files differ from ca.pem")
 	}
 	certs(h, harness.Memory(t), "client", "other").Expect(t, 0, "keytool")
