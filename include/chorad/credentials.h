@@ -114,5 +114,9 @@ uint64_t record_list_find_revocation(struct bytes list, struct bytes user);
  * that it lacks. `missing` must be empty. */
 void record_list_find_missing(struct bytes known, struct bytes present,
                               struct buf *missing);
+/* Appends the roles of `list` that `removed` lacks, each once. Both functions keep the order of
+ * their first list, and take O(n log n) time. */
+void record_list_subtract(struct bytes list, struct bytes removed,
+                          struct buf *out);
 
 #endif

@@ -10,7 +10,6 @@
 #include "chorad/base/log.h"
 #include "chorad/credentials.h"
 #include "chorad/data_dir.h"
-#include "chorad/restriction.h"
 
 #define DELETED_ROLES_FILE "deleted-roles"
 
@@ -35,15 +34,15 @@ void host_view_deleted_roles(struct host_tasks *tasks, struct buf *view)
     auth_list_deleted_roles(auth, view);
 }
 
-static void add_undismissed(const struct deleted_roles *own,
-                            const struct buf *from, struct buf *to)
+static void list_undismissed(const struct deleted_roles *own,
+                             const struct buf *view, struct buf *out)
 {
-    struct bytes rest = roles_in(from);
-    struct bytes role;
+    struct buf all = {0};
 
-    while (record_list_next(&rest, &role))
-        if (!restriction_list_has(&own->dismissed, role))
-            record_list_add(to, role);
+    buf_append(&all, view->data, view->len);
+    buf_append(&all, own->found.data, own->found.len);
+    record_list_subtract(roles_in(&all), roles_in(&own->dismissed), out);
+    buf_close(&all);
 }
 
 static int write_deleted_roles(const char *dir, const struct buf *list,
@@ -71,8 +70,7 @@ int host_save_deleted_roles(struct host_tasks *tasks, const struct buf *view,
     else if (stored.len == 0)
         buf_append(&own->dismissed, own->saved.data, own->saved.len);
     own->is_loaded = true;
-    add_undismissed(own, view, &wanted);
-    add_undismissed(own, &own->found, &wanted);
+    list_undismissed(own, view, &wanted);
     if (bytes_cmp(roles_in(&stored), roles_in(&wanted)) != 0)
         err = write_deleted_roles(tasks->dir, &wanted, msg);
     buf_close(&own->saved);

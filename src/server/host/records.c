@@ -75,7 +75,7 @@ static void find_lacking_records(const struct membership_view *view,
     buf_close(&missing);
 }
 
-/* Spares the usual check a search whose time grows with the square of the records. */
+/* Spares the usual check the sorting of all records. */
 static bool is_copy_of_view(const struct membership_view *view,
                             struct bytes copy)
 {
@@ -130,12 +130,15 @@ static int return_lost_records(struct host_tasks *tasks, struct bytes copy,
 
 static void warn_of_lost_revocations(struct bytes copy, struct bytes current)
 {
+    struct buf lost = {0};
     struct revocation old;
+    struct bytes rest;
     struct bytes role;
 
-    while (record_list_next(&copy, &role))
-        if (revocation_parse_role(role, &old) &&
-            record_list_find_revocation(current, old.user) < old.number)
+    record_list_find_missing(copy, current, &lost);
+    rest = bytes_of(lost.data, lost.len);
+    while (record_list_next(&rest, &role))
+        if (revocation_parse_role(role, &old))
             log_warn(
                 "the cluster has lost a revocation, by a restore, a recovery "
                 "or a deleted role",
@@ -143,6 +146,7 @@ static void warn_of_lost_revocations(struct bytes copy, struct bytes current)
                 LOG_STR(
                     "remedy",
                     "unless that was intended, run `chorad app revoke` again"));
+    buf_close(&lost);
 }
 
 static int update_copy(const char *dir, const char *name,

@@ -4,6 +4,7 @@
 #include "chorad/base/quote.h"
 #include "chorad/base/trim.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 void record_list_add(void *list, struct bytes role)
@@ -41,80 +42,142 @@ uint64_t record_list_find_revocation(struct bytes list, struct bytes user)
     return number;
 }
 
-/* Unlike certificate_is_newer, this also holds for a renewal with a shorter lifetime. */
-static bool was_issued_later(const struct certificate_record *a,
-                             const struct certificate_record *b)
-{
-    return a->number != b->number ? a->number > b->number
-                                  : a->from_s > b->from_s;
-}
+/* ---- comparisons: one sort groups the roles of both lists by their subject ---- */
 
-/* `out` is zero if the user has none. */
-static bool find_last_issued(struct bytes list, struct bytes user,
-                             struct certificate_record *out)
-{
-    struct certificate_record record;
+enum listed_kind { LISTED_OTHER, LISTED_REVOCATION, LISTED_CERTIFICATE };
+
+struct listed_role {
     struct bytes role;
+    struct bytes subject; /* a record's user, or else the role */
+    uint64_t number;
+    uint64_t from_s;
+    enum listed_kind kind;
+    bool is_gateway;
+    bool is_present; /* it is from the second list */
+};
 
-    *out = (struct certificate_record){0};
-    while (record_list_next(&list, &role))
-        if (certificate_parse_role(role, &record) &&
-            bytes_cmp(record.user, user) == 0 &&
-            (out->user.len == 0 || was_issued_later(&record, out)))
-            *out = record;
-    return out->user.len > 0;
-}
+struct listed_roles {
+    struct listed_role *items;
+    size_t n;
+    size_t cap;
+    bool parses_records; /* otherwise all are LISTED_OTHER */
+};
 
-/* A gateway client that was renewed after a revocation also got a new password, which the
- * cluster lacks. Without the record, the next renewal replaces the password again. */
-static bool lacks_certificate(struct bytes known, struct bytes present,
-                              const struct certificate_record *record)
-{
-    struct certificate_record last;
-    struct certificate_record stored;
-    bool is_stored = find_last_issued(present, record->user, &stored);
-
-    (void)find_last_issued(known, record->user, &last);
-    return last.user.data == record->user.data &&
-           (!is_stored || was_issued_later(record, &stored)) &&
-           (!record->is_gateway || record->number == stored.number);
-}
-
-static bool has_role(struct bytes list, struct bytes wanted)
-{
-    struct bytes role;
-
-    while (record_list_next(&list, &role))
-        if (bytes_cmp(role, wanted) == 0)
-            return true;
-    return false;
-}
-
-static bool lacks_record(struct bytes known, struct bytes present,
-                         struct bytes role)
+static void parse_listed_record(struct listed_role *item)
 {
     struct certificate_record record;
     struct revocation revocation;
 
-    if (has_role(present, role))
-        return false;
-    if (certificate_parse_role(role, &record))
-        return lacks_certificate(known, present, &record);
-    return !revocation_parse_role(role, &revocation) ||
-           (revocation.number >
-                record_list_find_revocation(present, revocation.user) &&
-            revocation.number ==
-                record_list_find_revocation(known, revocation.user));
+    if (certificate_parse_role(item->role, &record)) {
+        item->kind = LISTED_CERTIFICATE;
+        item->subject = record.user;
+        item->number = record.number;
+        item->from_s = record.from_s;
+        item->is_gateway = record.is_gateway;
+    } else if (revocation_parse_role(item->role, &revocation)) {
+        item->kind = LISTED_REVOCATION;
+        item->subject = revocation.user;
+        item->number = revocation.number;
+    }
+}
+
+static void add_listed_roles(struct listed_roles *all, struct bytes list,
+                             bool is_present)
+{
+    struct bytes role;
+
+    while (record_list_next(&list, &role)) {
+        struct listed_role item = {role, role, .is_present = is_present};
+
+        if (all->parses_records)
+            parse_listed_record(&item);
+        all->items = mem_grow(all->items, &all->cap, all->n + 1, sizeof(item));
+        all->items[all->n++] = item;
+    }
+}
+
+static int compare_subjects(const struct listed_role *a,
+                            const struct listed_role *b)
+{
+    return a->kind != b->kind ? (int)a->kind - (int)b->kind
+                              : bytes_cmp(a->subject, b->subject);
+}
+
+/* Both roles must be from the same list. */
+static int compare_positions(const void *left, const void *right)
+{
+    const struct listed_role *a = left;
+    const struct listed_role *b = right;
+
+    return (a->role.data > b->role.data) - (a->role.data < b->role.data);
+}
+
+/* A subject's latest record comes first, and the present one wins a tie. Unlike with
+ * certificate_is_newer, a renewal with a shorter lifetime is also later. */
+static int compare_listed_roles(const void *left, const void *right)
+{
+    const struct listed_role *a = left;
+    const struct listed_role *b = right;
+    int order = compare_subjects(a, b);
+
+    if (order != 0)
+        return order;
+    if (a->number != b->number)
+        return a->number > b->number ? -1 : 1;
+    if (a->from_s != b->from_s)
+        return a->from_s > b->from_s ? -1 : 1;
+    if (a->is_present != b->is_present)
+        return a->is_present ? -1 : 1;
+    return compare_positions(a, b);
+}
+
+/* `stored` is the number of the subject's latest present record, or 0.
+ *
+ * A gateway client that was renewed after a revocation also got a new password, which the
+ * cluster lacks. Without the record, the next renewal replaces the password again. */
+static bool is_missing_role(const struct listed_role *latest, uint64_t stored)
+{
+    if (latest->kind == LISTED_REVOCATION)
+        return latest->number > stored;
+    return !latest->is_present &&
+           (!latest->is_gateway || latest->number == stored);
+}
+
+static void compare_record_lists(struct bytes known, struct bytes present,
+                                 bool parses_records, struct buf *out)
+{
+    struct listed_roles all = {.parses_records = parses_records};
+    size_t missing = 0;
+
+    add_listed_roles(&all, known, false);
+    if (all.n == 0)
+        return;
+    add_listed_roles(&all, present, true);
+    qsort(all.items, all.n, sizeof(*all.items), compare_listed_roles);
+    for (size_t i = 0; i < all.n;) {
+        const struct listed_role latest = all.items[i];
+        uint64_t stored = 0;
+
+        for (; i < all.n && compare_subjects(&latest, &all.items[i]) == 0; i++)
+            if (all.items[i].is_present && all.items[i].number > stored)
+                stored = all.items[i].number;
+        if (is_missing_role(&latest, stored))
+            all.items[missing++] = latest;
+    }
+    qsort(all.items, missing, sizeof(*all.items), compare_positions);
+    for (size_t i = 0; i < missing; i++)
+        record_list_add(out, all.items[i].role);
+    free(all.items);
 }
 
 void record_list_find_missing(struct bytes known, struct bytes present,
                               struct buf *missing)
 {
-    struct bytes rest = known;
-    struct bytes role;
+    compare_record_lists(known, present, true, missing);
+}
 
-    while (record_list_next(&rest, &role))
-        if (lacks_record(known, present, role) &&
-            !has_role(bytes_of(missing->data, missing->len), role))
-            record_list_add(missing, role);
+void record_list_subtract(struct bytes list, struct bytes removed,
+                          struct buf *out)
+{
+    compare_record_lists(list, removed, false, out);
 }
