@@ -15,8 +15,9 @@ void auth_note_refusal(struct auth *auth, struct client_refusal refusal,
 void auth_visit_refusals(struct auth *auth, uint64_t now_s, refusal_cb visit,
                          void *arg);
 
-/* Remembers the role until another one replaces it (chorad/restriction.h). Ignores other kinds
- * of roles, and those that exceed the list's 1 MiB. */
+/* Remembers the role until another one replaces it, or until a waiver (chorad/restriction.h).
+ * Ignores other kinds of roles, and those that exceed the list's 1 MiB. auth_role_delete calls
+ * this itself. */
 void auth_note_deleted_role(struct auth *auth, struct bytes role);
 /* Appends those roles to a list as in chorad/credentials.h. */
 void auth_list_deleted_roles(struct auth *auth, struct buf *list);

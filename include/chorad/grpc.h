@@ -147,9 +147,6 @@ struct rpc_call {
     struct bytes api_version; /* "client-api-version" */
     bool has_leader;          /* the client sent "hasleader: true" */
     bool is_grpc_go;          /* its "user-agent" begins with "grpc-go/" */
-    /* It begins with "grpc-c/", as that of chorad's commands does. The libraries for other
-     * languages put their own name first. */
-    bool is_grpc_core;
     /* W3C Trace Context; kept only if the server has `on_status`. */
     struct bytes traceparent;
     struct bytes tracestate;

@@ -4,7 +4,8 @@
  *   1. Each reason has its own rows, so a client without credentials cannot displace the
  *      refusal of a certificate that a trusted CA has signed.
  *   2. A row is reused only after REFUSAL_RECENT_S. A refusal that finds none is only counted.
- *   3. One user has at most REFUSAL_ADDRESSES_MAX rows of a reason. */
+ *   3. One user has at most REFUSAL_ADDRESSES_MAX rows of a reason with an address, and one
+ *      without, which counts its other addresses. */
 #ifndef CHORAD_REFUSALS_H
 #define CHORAD_REFUSALS_H
 
@@ -29,6 +30,7 @@ enum refusal_reason {
     REFUSAL_UNTRUSTED,
     REFUSAL_WRONG_PASSWORD,
     REFUSAL_LOGIN_NO_USER,
+    REFUSAL_TOKEN, /* the name is that of the connection's first user */
     REFUSAL_REASONS
 };
 
@@ -39,8 +41,9 @@ static inline bool refusal_name_is_claimed(enum refusal_reason reason)
 
 struct client_refusal {
     enum refusal_reason reason;
-    struct bytes user;    /* empty: unknown */
-    struct bytes address; /* without a port; empty for those without a row */
+    struct bytes user; /* empty: unknown */
+    struct bytes
+        address; /* without a port; empty in a row that counts several */
 };
 
 struct refusal_row;

@@ -28,7 +28,13 @@ bool restriction_parse_role(struct bytes role, struct restriction *out);
 bool restriction_is_replaced_by(const struct restriction *old,
                                 struct bytes role);
 
-/* Returns whether a list that record_list_add has written has the role. */
-bool restriction_list_has(const struct buf *list, struct bytes role);
+/* A waiver shows that a limit has been removed on purpose. It is a request to delete the role
+ * "space-limit:PREFIX=none[:each]", which does not exist. So it changes nothing, but it passes
+ * through any proxy, and every member applies it.
+ *
+ * Returns that name for the role of a limit, whose size does not matter. The caller frees it. */
+char *restriction_waiver(const char *limit_role);
+/* Returns false for any other name. `out` describes the limits that it covers. */
+bool restriction_parse_waiver(struct bytes name, struct restriction *out);
 
 #endif

@@ -40,6 +40,8 @@ static void check_restriction(struct bytes role)
 {
     struct restriction restriction;
 
+    if (restriction_parse_waiver(role, &restriction))
+        CHECK(!restriction_parse_role(role, &restriction));
     if (!restriction_parse_role(role, &restriction))
         return;
     CHECK(bytes_has_prefix(role, restriction.stem));

@@ -11,7 +11,4 @@ extern const struct rpc_service service_auth;
 /* Opens the pool for bcrypt. Stop it while the shards still run. */
 struct pool *password_pool_open(void);
 
-/* Call it when a call of this service has succeeded. */
-void auth_call_note_success(struct rpc_call *call);
-
 #endif

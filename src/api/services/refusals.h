@@ -6,7 +6,7 @@
 
 /* `name` is what the client has sent. */
 void call_note_failed_login(struct rpc_call *call, struct bytes name);
-/* Call it after ERR_PERMISSION_DENIED or ERR_USER_NOT_FOUND. */
-void call_note_denial(struct rpc_call *call);
+/* `text` is that of the error with which a call or the creation of a watcher has failed. */
+void call_note_failure(struct rpc_call *call, const char *text);
 
 #endif

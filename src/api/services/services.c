@@ -18,7 +18,6 @@
 #include "services/watch.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 const struct rpc_service *const services_all[] = {
     &service_kv,      &service_watch,       &service_lease,
@@ -165,13 +164,6 @@ uint64_t services_take_login_wait_ns(struct services *services)
     return atomic_exchange(&services->login_wait_ns, 0);
 }
 
-/* Compares texts, because the Lock and Election services give all errors one status code. */
-static bool is_denial_text(const char *text)
-{
-    return strcmp(text, err_text(ERR_PERMISSION_DENIED)) == 0 ||
-           strcmp(text, err_text(ERR_USER_NOT_FOUND)) == 0;
-}
-
 void services_on_status(struct rpc_call *call, enum grpc_code code,
                         const char *text)
 {
@@ -183,10 +175,8 @@ void services_on_status(struct rpc_call *call, enum grpc_code code,
         call_report(call, text);
     if (node_has_audit_log(services->node))
         call_audit_status(call, code, text);
-    if (code == GRPC_OK && call->service == &service_auth)
-        auth_call_note_success(call);
-    else if (code != GRPC_OK && text != NULL && is_denial_text(text))
-        call_note_denial(call);
+    if (code != GRPC_OK && text != NULL)
+        call_note_failure(call, text);
 }
 
 void services_tick(struct services *services)

@@ -127,12 +127,6 @@ void metadata_keep_trace(struct call *call, struct bytes *kept,
         keep_first(call, kept, value);
 }
 
-static void read_user_agent(struct rpc_call *pub, struct bytes value)
-{
-    pub->is_grpc_go = bytes_has_prefix(value, bytes_of("grpc-go/", 8));
-    pub->is_grpc_core = bytes_has_prefix(value, bytes_of("grpc-c/", 7));
-}
-
 /* Reads the metadata that gRPC itself does not define: that of etcd's clients,
  * of W3C Trace Context and of grpc-gateway. Other headers are ignored. */
 static void read_own(struct call *call, const struct http2_field *field)
@@ -145,7 +139,8 @@ static void read_own(struct call *call, const struct http2_field *field)
     else if (IS(name, "client-api-version"))
         keep_first(call, &pub->api_version, field->value);
     else if (IS(name, "user-agent"))
-        read_user_agent(pub, field->value);
+        pub->is_grpc_go =
+            bytes_has_prefix(field->value, bytes_of("grpc-go/", 8));
     else if (IS(name, "token"))
         keep_first(call, &pub->token, field->value);
     else if (IS(name, "authorization"))

@@ -1,6 +1,7 @@
 /* Sets and removes the limit of a prefix, which is a role (chorad/space.h). */
 #include "internal.h"
 
+#include "chorad/restriction.h"
 #include "chorad/space.h"
 
 #include <stdlib.h>
@@ -67,6 +68,20 @@ static int add_limit_role(struct admin *admin, const struct admin_names *roles,
     return admin_add_role(admin, role, msg);
 }
 
+/* Keeps "chorad doctor" from reporting the removal. A failure is ignored, because the limit is
+ * gone anyway, and the doctor's finding then advises repeating the command. */
+static void waive_limit(struct admin *admin, struct bytes prefix,
+                        enum space_scope scope)
+{
+    char *role = space_limit_role(prefix, scope, 0);
+    char *waiver = restriction_waiver(role);
+    struct errmsg ignored = {""};
+
+    (void)admin_delete_role(admin, waiver, &ignored);
+    free(waiver);
+    free(role);
+}
+
 /* The new role is added before the old one is deleted, so the prefix always has a limit.
  * Only roles from the earlier list are deleted, so two commands at once keep each other's. */
 int admin_set_space_limit(struct admin *admin, struct admin_limited target,
@@ -90,6 +105,8 @@ int admin_set_space_limit(struct admin *admin, struct admin_limited target,
         if (role == NULL || strcmp(roles.items[i], role) != 0)
             err = admin_delete_role(admin, roles.items[i], msg);
     }
+    if (err == 0 && role == NULL && target.prefix.len > 0)
+        waive_limit(admin, target.prefix, scope);
     free(role);
     return err == 0 && limit_bytes == NULL && !had_limit ? ERR_NOTFOUND : err;
 }

@@ -96,16 +96,30 @@ static void find_deleted_roles(struct diagnosis *d, enum restriction_kind kind,
     }
 }
 
-static const char *how_to_dismiss(struct diagnosis *d, member_set members)
+static const char *how_to_dismiss(struct diagnosis *d,
+                                  enum restriction_kind kind,
+                                  member_set members)
 {
     const char *names = set_names(d, members);
     const char *dir = member_cluster_dir(d, set_take(d, &members));
+    const char *text = "";
 
+    if (kind == RESTRICTION_LIMIT)
+        text = " If a deletion was intended, confirm it with \"chorad space "
+               "limit PREFIX none\", and add --each for a role that ends with "
+               "\":each\".";
+    else if (dir != NULL)
+        text = diagnosis_format(
+            d, " If the deletion was intended, delete %s/deleted-roles on %s.",
+            dir, names);
     return dir != NULL
-               ? diagnosis_format(d, "delete %s/deleted-roles on %s", dir,
-                                  names)
-               : diagnosis_format(
-                     d, "this finding ends at the next restart of %s", names);
+               ? text
+               : diagnosis_format(d,
+                                  "%s A member remembers a deletion only until "
+                                  "it restarts, so this finding ends with the "
+                                  "restart of %s, even if the roles are still "
+                                  "missing.",
+                                  text, names);
 }
 
 static void report_deleted_roles(struct diagnosis *d,
@@ -126,22 +140,21 @@ static void report_deleted_roles(struct diagnosis *d,
                                   remedy_word(d, seen.names[i]));
     }
     diagnosis_report(
-        d,
-        (struct finding){
-            DOCTOR_WARNING,
-            diagnosis_format(
-                d, "Roles that stored %s have been deleted, so %s: %s%s.",
-                deletion_texts[kind].what, deletion_texts[kind].effect, names,
-                seen.has_more ? " and more" : ""),
-            diagnosis_format(
-                d,
-                "Exclude such roles in any tool that deletes unknown ones, "
-                "and add them again with \"etcdctl role add\".%s If the "
-                "deletion was intended, %s.",
-                deletion_texts[kind].caveat, how_to_dismiss(d, seen.members)),
-            seen.is_unsafe
-                ? NULL
-                : remedy_etcdctl(d, set_where(d, member_exists), script)});
+        d, (struct finding){
+               DOCTOR_WARNING,
+               diagnosis_format(
+                   d, "Roles that stored %s have been deleted, so %s: %s%s.",
+                   deletion_texts[kind].what, deletion_texts[kind].effect,
+                   names, seen.has_more ? " and more" : ""),
+               diagnosis_format(
+                   d,
+                   "Exclude such roles in any tool that deletes unknown ones, "
+                   "and add them again with \"etcdctl role add\".%s%s",
+                   deletion_texts[kind].caveat,
+                   how_to_dismiss(d, kind, seen.members)),
+               seen.is_unsafe
+                   ? NULL
+                   : remedy_etcdctl(d, set_where(d, member_exists), script)});
 }
 
 void rule_deleted_roles(struct diagnosis *d)

@@ -21,9 +21,11 @@ static const struct {
     const char *cause;
     const char *advice;
 } refusal_texts[REFUSAL_REASONS] = {
-    [REFUSAL_REVOKED] = {"its certificate has been revoked", IF_IT_IS_YOURS
-                         "give it the folder that \"chorad app renew\" has "
-                         "written since the revocation, and restart it."},
+    [REFUSAL_REVOKED] =
+        {"its certificate has been revoked", IF_IT_IS_YOURS
+         "give it the folder that \"chorad app renew\" has "
+         "written since the revocation, and restart it. If it has been "
+         "removed, \"chorad app add\" writes that folder."},
     [REFUSAL_ON_CRL] = {"its certificate is on a revocation list",
                         IF_IT_IS_YOURS "restart it with a new key and a new "
                                        "certificate. " RENEW_ADVICE},
@@ -53,6 +55,12 @@ static const struct {
                                IF_IT_IS_YOURS
                                "stop it, correct its user name, or add it with "
                                "\"chorad app add\"."},
+    [REFUSAL_TOKEN] =
+        {"its token has expired or has been revoked",
+         " That is harmless if the client then logs in again. If your "
+         "application keeps failing, restart it with the current password. "
+         "After a revocation, \"chorad app renew\" writes that, and after a "
+         "removal, \"chorad app add\"."},
 };
 
 /* The refusals for one reason and one user, at all members. */
@@ -77,7 +85,7 @@ static void add_refused_address(struct refused_user *user, const char *address)
     for (size_t i = 0; i < user->address_count; i++)
         if (strcmp(user->addresses[i], address) == 0)
             return;
-    if (user->address_count < REFUSED_ADDRESSES_SHOWN)
+    if (address[0] != '\0' && user->address_count < REFUSED_ADDRESSES_SHOWN)
         user->addresses[user->address_count++] = address;
     else
         user->has_more_addresses = true;
@@ -90,7 +98,8 @@ static void merge_refusal(struct refused_users *all,
 
     while (user < all->items + all->count && strcmp(user->name, row->user) != 0)
         user++;
-    if (user == all->items + REFUSED_USERS_SHOWN || row->address[0] == '\0') {
+    if (user == all->items + REFUSED_USERS_SHOWN ||
+        (row->user[0] == '\0' && row->address[0] == '\0')) {
         all->others += row->count;
         return;
     }
@@ -101,6 +110,14 @@ static void merge_refusal(struct refused_users *all,
     user->age_s = fmin(user->age_s, row->age_s);
     user->members |= member;
     add_refused_address(user, row->address);
+}
+
+static const char *introduce_name(enum refusal_reason reason)
+{
+    if (reason == REFUSAL_TOKEN)
+        return "A client on a connection of the user";
+    return refusal_name_is_claimed(reason) ? "A client that gives the name"
+                                           : "The user";
 }
 
 static const char *describe_refused(struct diagnosis *d,
@@ -116,17 +133,16 @@ static const char *describe_refused(struct diagnosis *d,
             " That name belongs to a managed host. Unless the host has been "
             "removed, run \"chorad doctor\" there.";
     if (user->name[0] != '\0')
-        text = diagnosis_format(d,
-                                refusal_name_is_claimed(reason)
-                                    ? "A client that gives the name \"%s\""
-                                    : "The user \"%s\"",
+        text = diagnosis_format(d, "%s \"%s\"", introduce_name(reason),
                                 user->name);
     for (size_t i = 0; i < user->address_count; i++)
         text = diagnosis_format(d, "%s%s %s", text, i == 0 ? " at" : ",",
                                 user->addresses[i]);
     return diagnosis_format(
         d, "%s%s was refused %s by %s, last %.0f s ago: %s.%s", text,
-        user->has_more_addresses ? " and other addresses" : "",
+        user->has_more_addresses && user->address_count > 0
+            ? " and other addresses"
+            : "",
         user->count == 1 ? "once"
                          : diagnosis_format(d, "%.0f times", user->count),
         set_names(d, user->members), user->age_s, refusal_texts[reason].cause,

@@ -75,9 +75,12 @@ struct auth {
 
 struct auth_notes *auth_notes_new(void);
 void auth_notes_free(struct auth_notes *notes);
-/* Call these without the lock, after adding one role or replacing all. */
+/* Call these without the lock: after adding one role, after replacing all, and for a request to
+ * delete a role that does not exist. */
 void auth_notes_see_role(struct auth *auth, struct bytes role);
-void auth_notes_see_all_roles(struct auth *auth);
+void auth_notes_see_all_roles(struct auth *auth,
+                              const struct named_list *before);
+void auth_notes_see_waiver(struct auth *auth, struct bytes name);
 
 /* ---- named.c ---- */
 

@@ -15,7 +15,14 @@
 struct auth_notes {
     pthread_mutex_t lock;
     struct refusal_table refusals;
-    struct buf deleted_roles;
+    struct named_list deleted_roles; /* of struct deleted_role */
+    size_t deleted_bytes;            /* of their names */
+};
+
+struct deleted_role {
+    struct named named; /* its arena is unused */
+    bool is_dropped;    /* until the end of the current change */
+    uint8_t name[];
 };
 
 struct auth_notes *auth_notes_new(void)
@@ -29,7 +36,7 @@ struct auth_notes *auth_notes_new(void)
 void auth_notes_free(struct auth_notes *notes)
 {
     refusal_table_close(&notes->refusals);
-    buf_close(&notes->deleted_roles);
+    named_list_close(&notes->deleted_roles, free);
     pthread_mutex_destroy(&notes->lock);
     free(notes);
 }
@@ -116,48 +123,98 @@ static bool is_missing_restriction(struct auth *auth, struct bytes role)
 
 void auth_note_deleted_role(struct auth *auth, struct bytes role)
 {
-    struct buf *list = &auth->notes->deleted_roles;
+    struct auth_notes *notes = auth->notes;
+    bool is_noted;
+    size_t at;
 
-    pthread_mutex_lock(&auth->notes->lock);
-    if (list->len + role.len < DELETED_ROLES_BYTES_MAX &&
-        is_missing_restriction(auth, role) && !restriction_list_has(list, role))
-        record_list_add(list, role);
-    pthread_mutex_unlock(&auth->notes->lock);
+    pthread_mutex_lock(&notes->lock);
+    at = named_place(&notes->deleted_roles, role, &is_noted);
+    if (!is_noted &&
+        notes->deleted_bytes + role.len <= DELETED_ROLES_BYTES_MAX &&
+        is_missing_restriction(auth, role)) {
+        struct deleted_role *note = mem_zalloc(sizeof(*note) + role.len);
+
+        memcpy(note->name, role.data, role.len);
+        note->named.name = bytes_of(note->name, role.len);
+        named_insert(&notes->deleted_roles, at, &note->named);
+        notes->deleted_bytes += role.len;
+    }
+    pthread_mutex_unlock(&notes->lock);
 }
 
 void auth_list_deleted_roles(struct auth *auth, struct buf *list)
 {
-    const struct buf *own = &auth->notes->deleted_roles;
+    const struct named_list *own = &auth->notes->deleted_roles;
 
     pthread_mutex_lock(&auth->notes->lock);
-    buf_append(list, own->data, own->len);
+    for (size_t i = 0; i < own->n; i++)
+        record_list_add(list, own->items[i]->name);
     pthread_mutex_unlock(&auth->notes->lock);
 }
 
-/* Drops the roles that are in `dismissed`, and those with that start that have been replaced. */
-static void prune_deleted_roles(struct auth *auth, const struct buf *dismissed,
-                                struct bytes start)
+/* Frees the dropped notes from index `from` to before `to`. Needs the notes' lock. */
+static void free_dropped_roles(struct auth_notes *notes, size_t from, size_t to)
 {
-    struct buf *list = &auth->notes->deleted_roles;
-    struct buf kept = {0};
-    struct bytes rest;
-    struct bytes role;
+    struct named_list *list = &notes->deleted_roles;
+    size_t kept = from;
 
-    pthread_mutex_lock(&auth->notes->lock);
-    rest = bytes_of(list->data, list->len);
-    while (record_list_next(&rest, &role))
-        if (!restriction_list_has(dismissed, role) &&
-            (!bytes_has_prefix(role, start) ||
-             is_missing_restriction(auth, role)))
-            record_list_add(&kept, role);
-    buf_close(list);
-    *list = kept;
-    pthread_mutex_unlock(&auth->notes->lock);
+    for (size_t i = from; i < to; i++) {
+        struct deleted_role *note = (void *)list->items[i];
+
+        if (note->is_dropped) {
+            notes->deleted_bytes -= note->named.name.len;
+            free(note);
+        } else {
+            list->items[kept++] = &note->named;
+        }
+    }
+    if (kept == to)
+        return;
+    memmove(list->items + kept, list->items + to,
+            (list->n - to) * sizeof(struct named *));
+    list->n -= to - kept;
 }
 
 void auth_forget_deleted_roles(struct auth *auth, const struct buf *list)
 {
-    prune_deleted_roles(auth, list, bytes_of("", 0));
+    struct auth_notes *notes = auth->notes;
+    struct bytes rest = bytes_of(list->data, list->len);
+    struct bytes role;
+
+    pthread_mutex_lock(&notes->lock);
+    while (record_list_next(&rest, &role)) {
+        struct deleted_role *note = named_find(&notes->deleted_roles, role);
+
+        if (note != NULL)
+            note->is_dropped = true;
+    }
+    free_dropped_roles(notes, 0, notes->deleted_roles.n);
+    pthread_mutex_unlock(&notes->lock);
+}
+
+/* Among the roles with that start, drops those that `waiver` covers, or if that is NULL, those
+ * that have been replaced. */
+static void prune_deleted_roles(struct auth *auth, struct bytes start,
+                                const struct restriction *waiver)
+{
+    const struct named_list *list = &auth->notes->deleted_roles;
+    bool is_noted;
+    size_t from;
+    size_t to;
+
+    pthread_mutex_lock(&auth->notes->lock);
+    from = named_place(list, start, &is_noted);
+    for (to = from;
+         to < list->n && bytes_has_prefix(list->items[to]->name, start); to++) {
+        struct deleted_role *note = (void *)list->items[to];
+
+        note->is_dropped =
+            waiver != NULL
+                ? restriction_is_replaced_by(waiver, note->named.name)
+                : !is_missing_restriction(auth, note->named.name);
+    }
+    free_dropped_roles(auth->notes, from, to);
+    pthread_mutex_unlock(&auth->notes->lock);
 }
 
 void auth_notes_see_role(struct auth *auth, struct bytes role)
@@ -165,10 +222,26 @@ void auth_notes_see_role(struct auth *auth, struct bytes role)
     struct restriction added;
 
     if (restriction_parse_role(role, &added))
-        prune_deleted_roles(auth, &(struct buf){0}, added.stem);
+        prune_deleted_roles(auth, added.stem, NULL);
 }
 
-void auth_notes_see_all_roles(struct auth *auth)
+void auth_notes_see_waiver(struct auth *auth, struct bytes name)
 {
-    prune_deleted_roles(auth, &(struct buf){0}, bytes_of("", 0));
+    struct restriction waiver;
+
+    if (restriction_parse_waiver(name, &waiver))
+        prune_deleted_roles(auth, waiver.stem, &waiver);
+}
+
+/* A limit that a snapshot lacks is not noted, because the snapshot does not show waivers. */
+void auth_notes_see_all_roles(struct auth *auth,
+                              const struct named_list *before)
+{
+    struct restriction old;
+
+    prune_deleted_roles(auth, bytes_of("", 0), NULL);
+    for (size_t i = 0; i < before->n; i++)
+        if (restriction_parse_role(before->items[i]->name, &old) &&
+            old.kind != RESTRICTION_LIMIT)
+            auth_note_deleted_role(auth, before->items[i]->name);
 }

@@ -1,6 +1,7 @@
 /* Applies changes to roles and looks roles up. */
 #include "internal.h"
 
+#include "chorad/auth_notes.h"
 #include "chorad/base/log.h"
 #include "perm_order.h"
 #include <stdlib.h>
@@ -61,8 +62,10 @@ int auth_role_delete(struct auth *auth, struct bytes name)
 
     if (auth_enabled(auth) && is_same_name(name, auth_root()))
         return ERR_AUTH_MGMT;
-    if (!there)
+    if (!there) {
+        auth_notes_see_waiver(auth, name);
         return ERR_ROLE_NOT_FOUND;
+    }
     auth_lock_write(auth);
     store_delete(auth->store, STORE_AUTH_ROLES, name);
     auth_narrow_role(auth, name);
@@ -75,6 +78,7 @@ int auth_role_delete(struct auth *auth, struct bytes name)
     named_remove(&auth->roles, at);
     auth_bump(auth);
     auth_unlock(auth);
+    auth_note_deleted_role(auth, name);
     log_info("deleted a role", LOG_BYTES("role-name", name.data, name.len));
     return 0;
 }

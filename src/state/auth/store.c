@@ -218,7 +218,7 @@ void auth_swap(struct auth *auth, struct auth *with)
     if (auth_revision(auth) == 0)
         auth_bump(auth);
     auth_unlock(auth);
-    auth_notes_see_all_roles(auth);
+    auth_notes_see_all_roles(auth, &with->roles);
 }
 
 /* ---- enabling and disabling ---- */

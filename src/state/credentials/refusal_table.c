@@ -40,6 +40,7 @@ static struct refusal_row *choose_refusal_row(struct refusal_row *rows,
                                               uint64_t now_s)
 {
     struct refusal_row *unused = NULL;
+    struct refusal_row *others = NULL; /* the user's row without an address */
     size_t addresses = 0;
 
     for (struct refusal_row *row = rows; row < rows + REFUSAL_ROWS_MAX; row++) {
@@ -49,12 +50,21 @@ static struct refusal_row *choose_refusal_row(struct refusal_row *rows,
             if (memcmp(&row->address, &wanted->address, sizeof(row->address)) ==
                 0)
                 return row;
-            addresses++;
+            if (row->address.len == 0)
+                others = row;
+            else
+                addresses++;
         }
     }
-    if (unused == NULL || addresses >= REFUSAL_ADDRESSES_MAX)
+    if (unused != NULL && addresses < REFUSAL_ADDRESSES_MAX) {
+        *unused = *wanted;
+        return unused;
+    }
+    if (others != NULL)
+        return others;
+    if (unused == NULL || wanted->user.len == 0)
         return &rows[OVERFLOW_ROW];
-    *unused = *wanted;
+    *unused = (struct refusal_row){.user = wanted->user};
     return unused;
 }
 

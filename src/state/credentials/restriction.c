@@ -1,6 +1,7 @@
 /* Compares the roles that store revocations and limits. */
 #include "chorad/restriction.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/decimal.h"
 #include "chorad/credentials.h"
 
@@ -10,19 +11,25 @@
 #define PEER_ROLE_START "revoked-peer:"
 #define LIMIT_ROLE_START "space-limit:"
 #define LIMIT_ROLE_EACH ":each"
+#define WAIVER_SIZE "none"
 
 static struct bytes text_between(const uint8_t *from, const uint8_t *to)
 {
     return bytes_of(from, (size_t)(to - from));
 }
 
-static bool parse_limit_restriction(struct bytes role, struct restriction *out)
+/* `size` is the text after the equals sign, without the scope. */
+static bool split_limit_role(struct bytes role, struct restriction *out,
+                             struct bytes *size)
 {
     const size_t each_len = strlen(LIMIT_ROLE_EACH);
-    const uint8_t *equals = memrchr(role.data, '=', role.len);
-    const uint8_t *end = role.data + role.len;
-    uint64_t limit_bytes;
+    const uint8_t *equals;
+    const uint8_t *end;
 
+    if (!bytes_has_prefix(role, bytes_of_string(LIMIT_ROLE_START)))
+        return false;
+    equals = memrchr(role.data, '=', role.len);
+    end = role.data + role.len;
     if (equals == NULL)
         return false;
     *out = (struct restriction){
@@ -31,18 +38,19 @@ static bool parse_limit_restriction(struct bytes role, struct restriction *out)
         .stem = text_between(role.data, equals + 1),
         .is_each_folder =
             memcmp(end - each_len, LIMIT_ROLE_EACH, each_len) == 0};
-    if (out->is_each_folder)
-        end -= each_len;
-    return out->subject.len > 0 &&
-           decimal_parse(text_between(equals + 1, end), &limit_bytes);
+    *size =
+        text_between(equals + 1, out->is_each_folder ? end - each_len : end);
+    return out->subject.len > 0;
 }
 
 bool restriction_parse_role(struct bytes role, struct restriction *out)
 {
     struct revocation revocation;
+    uint64_t limit_bytes;
+    struct bytes size;
 
-    if (bytes_has_prefix(role, bytes_of_string(LIMIT_ROLE_START)))
-        return parse_limit_restriction(role, out);
+    if (split_limit_role(role, out, &size))
+        return decimal_parse(size, &limit_bytes);
     if (bytes_has_prefix(role, bytes_of_string(PEER_ROLE_START))) {
         *out = (struct restriction){
             .kind = RESTRICTION_PEER,
@@ -73,18 +81,20 @@ bool restriction_is_replaced_by(const struct restriction *old,
            other.number >= old->number;
 }
 
-bool restriction_list_has(const struct buf *list, struct bytes role)
+char *restriction_waiver(const char *limit_role)
 {
-    const uint8_t *end;
+    struct restriction limit;
+    struct bytes size;
 
-    if (list->len == 0 || role.len == 0)
-        return false;
-    end = list->data + list->len;
-    for (const uint8_t *at = list->data;
-         (at = memmem(at, (size_t)(end - at), role.data, role.len)) != NULL;
-         at++)
-        if ((at == list->data || at[-1] == '\n') && at + role.len < end &&
-            at[role.len] == '\n')
-            return true;
-    return false;
+    CHECK(split_limit_role(bytes_of_string(limit_role), &limit, &size));
+    return mem_printf("%.*s" WAIVER_SIZE "%s", (int)limit.stem.len, limit_role,
+                      limit.is_each_folder ? LIMIT_ROLE_EACH : "");
+}
+
+bool restriction_parse_waiver(struct bytes name, struct restriction *out)
+{
+    struct bytes size;
+
+    return split_limit_role(name, out, &size) &&
+           bytes_cmp(size, bytes_of_string(WAIVER_SIZE)) == 0;
 }

@@ -46,11 +46,18 @@ func clientPair(h *harness.ManagedHost, name string, serial int64, from time.Dur
 
 // request returns the body of the response, or the error.
 func request(h *harness.ManagedHost, pair tls.Certificate, method, path, body string) string {
+	return requestWithToken(h, pair, "", method, path, body)
+}
+
+func requestWithToken(h *harness.ManagedHost, pair tls.Certificate, token, method, path, body string) string {
 	config := h.TLS("ca", "admin")
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	client := http.Client{Timeout: harness.Patience(), Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
 	req, err := http.NewRequest(method, "https://"+h.Port(0)+path, strings.NewReader(body))
 	harness.Must(h.T, err)
+	if token != "" {
+		req.Header.Set("Authorization", token)
+	}
 	response, err := client.Do(req)
 	if err != nil {
 		return err.Error()
@@ -93,6 +100,7 @@ func TestDoctorExplainsLostAccessAndLostRules(t *testing.T) {
 		clientPair(m2, "listed", 13, valid, false), clientPair(m2, "shop", 1, valid, true), clientPair(m2, "SECRET", 1, expired, true)} {
 		request(m2, pair, "GET", "/version", "")
 	}
+	harness.RequireText(t, requestWithToken(m2, nameless, "abcdefghijklmnop.1", "POST", "/v3/kv/range", `{"key":"YQ=="}`), "invalid auth token")
 	var report struct {
 		Notes    []string
 		Findings []finding
@@ -102,7 +110,7 @@ func TestDoctorExplainsLostAccessAndLostRules(t *testing.T) {
 		`user "shop" at 127.* by m2, last \d+ s ago: its certificate has been revoked.*app renew`,
 		`user "gone" .*deleted`, `name "root" .*password is wrong`, `A client at .*user that does not exist`,
 		`user "old" .*has expired`, `user "soon" .*not valid yet`, `user "listed" .*revocation list`,
-		`name "shop" .*CA that is unknown`, `A client at .*CA that is unknown`} {
+		`name "shop" .*CA that is unknown`, `A client at .*CA that is unknown`, `A client at .*token has expired or has been revoked`} {
 		if !harness.Eventually(harness.Patience(), func() bool {
 			if regexp.MustCompile(want).MatchString(strings.Join(report.Notes, "\n")) {
 				return true
@@ -128,12 +136,15 @@ func TestDoctorExplainsLostAccessAndLostRules(t *testing.T) {
 	purge := atM2 + `for role in $(etcdctl role list --command-timeout 1m | grep -E '^(revoked-client|space-limit):'); do
 		etcdctl role delete "$role" --command-timeout 1m; done`
 	paste(m1, purge)
-	harness.Await(t, "m2 to record the limit", func() bool { return hasRecorded(m2, "space-limit:") })
+	harness.Await(t, "m2 to record the limit", func() bool { return hasRecorded(m2, "space-limit:/shop/") })
+	harness.Await(t, "m1 to record it too", func() bool { return hasRecorded(m1, "space-limit:/shop/") })
 	m2.Restart()
 	cure(m1, `^deleted-roles : .*limits no longer apply: space-limit:/shop/=2000000\.$`)
 	cure(m1, `^deleted-roles : .*work again: revoked-client:shop:\d+\.$`)
 	as("shop", "get /shop/a --command-timeout 1s").Expect(t, 1, "")
 	as("renewed", "get /shop/a --command-timeout 1m").Expect(t, 0, "")
+	paste(m1, "etcdctl role delete space-limit:/shop/=2000000 --command-timeout 1m")
+	await(m1, "^deleted-roles ", true)
 	paste(m1, "chorad space limit /shop/ none")
 	await(m1, "^deleted-roles ", false)
 

@@ -502,8 +502,8 @@ static void checks_managed_hosts(void **state)
     cluster.users.hosts[1] = doctor_text_of("member:m2:ff");
     cluster.auth = DOCTOR_AUTH_OFF;
     EXPECT_TEXT("not registered", "!user add", "!removed-hosts",
-                "auth enable --command-timeout=1m) && ssh root@m2 'touch "
-                "/etc/chorad/cluster/pending'");
+                ("auth enable --command-timeout=1m) && ssh root@m2 'touch "
+                 "/etc/chorad/cluster/pending'"));
     manage();
     doctor_add_user(&cluster.users, "member:a;b:4");
     m3->is_local = true;
@@ -807,16 +807,19 @@ static void names_refused_clients_without_a_finding(void **state)
     static const struct doctor_refusal rows[] = {
         {REFUSAL_REVOKED, "shop", "10.0.0.7", 3, 9},
         {REFUSAL_REVOKED, "shop", "10.0.0.8", 1, 2},
+        {REFUSAL_REVOKED, "shop", "", 8, 5},
         {REFUSAL_REVOKED, "", "", 7, 0},
         {REFUSAL_REASONS, "later", "10.0.0.9", 1, 0}};
 
     (void)state;
     make_sound();
     m1->clients = (struct doctor_clients){.refusals = rows, .refusal_count = 1};
-    m2->clients = (struct doctor_clients){.refusals = rows, .refusal_count = 4};
+    m2->clients = (struct doctor_clients){.refusals = rows, .refusal_count = 5};
     m3->clients.lacks_notes = true;
     EXPECT_TEXT("\"status\":\"ok\"", "!later", "In 7 further cases",
-                "at 10.0.0.7, 10.0.0.8 was refused 7 times by m1, m2, last 2 s",
+                "at 10.0.0.7, 10.0.0.8 and other addresses was refused 15 "
+                "times by m1, m2, last 2 s",
+                "chorad app add",
                 "\"refusals\",\"reason\":\"the member's release does not "
                 "report this\",\"members\":[\"m3\"]");
 }
@@ -827,7 +830,8 @@ static void restores_deleted_roles_unless_a_member_is_revoked(void **state)
     make_sound();
     m1->clients.deleted_roles = m2->clients.deleted_roles =
         bytes_of_string("space-limit:/a;b=5\nrevoked-peer:member:m9:1\n");
-    EXPECT_TEXT("apply: space-limit:/a;b=5.", "restart of m1, m2",
+    EXPECT_TEXT("apply: space-limit:/a;b=5.", "restart of m1, m2, even if",
+                "chorad space limit PREFIX none",
                 "; etcdctl role add 'space-limit:/a;b=5' --command-timeout=1m)",
                 "role add revoked-peer:member:m9:1 ");
     m1->clients.deleted_roles = bytes_of_string("revoked-peer:member:m3:1\n");

@@ -2,7 +2,10 @@
 #include "test_auth.h"
 
 #include "chorad/auth_notes.h"
+#include "chorad/credentials.h"
 #include "chorad/space.h"
+
+#include <time.h>
 
 static void print_refusal(void *out, struct client_refusal refusal,
                           uint64_t count, uint64_t age_s)
@@ -91,6 +94,16 @@ static void a_flood_displaces_nothing(void **state)
     assert_non_null(strstr(refusals_at(f, 1), "2 63@a 1 0;2 @ 3 0;6 u@a"));
 }
 
+static void a_shared_user_keeps_its_count(void **state)
+{
+    struct auth_fixture *f = *state;
+
+    for (char address[] = "a"; address[0] < 'a' + 12; address[0]++)
+        refuse(f, REFUSAL_REVOKED, "u", address, 0);
+    assert_string_equal(refusals_at(f, 0), "0 u@a 1 0;0 u@b 1 0;0 u@c 1 0;"
+                                           "0 u@d 1 0;0 u@ 8 0;");
+}
+
 static const char *deleted_roles(struct auth_fixture *f)
 {
     struct buf out = {0};
@@ -131,6 +144,75 @@ static void a_deleted_role_is_listed_until_it_is_replaced(void **state)
     }
 }
 
+static void add_and_delete(struct auth_fixture *f, const char *role)
+{
+    assert_int_equal(auth_role_add(f->auth, text(role)), 0);
+    assert_int_equal(auth_role_delete(f->auth, text(role)), 0);
+}
+
+static void an_applied_deletion_is_listed_until_its_waiver(void **state)
+{
+    struct auth_fixture *f = *state;
+
+    assert_int_equal(auth_role_add(f->auth, text("revoked-client:a:8")), 0);
+    add_and_delete(f, "revoked-client:a:7");
+    add_and_delete(f, "revoked-client:b:7");
+    add_and_delete(f, "space-limit:/a/=5");
+    add_and_delete(f, "space-limit:/a/=5:each");
+    add_and_delete(f, "space-limit:/a/=1=5");
+    assert_int_equal(auth_role_delete(f->auth, text("space-limit:/a/=none")),
+                     ERR_ROLE_NOT_FOUND);
+    assert_string_equal(
+        deleted_roles(f),
+        "revoked-client:b:7\nspace-limit:/a/=1=5\nspace-limit:/a/=5:each\n");
+    (void)auth_role_delete(f->auth, text("space-limit:/a/=none:each"));
+    (void)auth_role_delete(f->auth, text("revoked-client:b:none"));
+    assert_string_equal(deleted_roles(f),
+                        "revoked-client:b:7\nspace-limit:/a/=1=5\n");
+}
+
+static void a_revocation_that_a_snapshot_lacks_is_listed(void **state)
+{
+    struct auth_fixture *f = *state;
+    struct auth *snapshot;
+    struct errmsg msg;
+
+    assert_int_equal(auth_role_add(f->auth, text("revoked-peer:kept")), 0);
+    assert_int_equal(auth_open(f->store->store, NULL, 4, &snapshot, &msg), 0);
+    assert_int_equal(auth_role_add(snapshot, text("revoked-client:a:8")), 0);
+    (void)auth_role_add(snapshot, text("revoked-peer:kept"));
+    assert_int_equal(auth_role_add(f->auth, text("revoked-client:a:7")), 0);
+    assert_int_equal(auth_role_add(f->auth, text("revoked-client:b:7")), 0);
+    assert_int_equal(auth_role_add(f->auth, text("space-limit:/a/=5")), 0);
+    auth_swap(f->auth, snapshot);
+    auth_close(snapshot);
+    assert_string_equal(deleted_roles(f), "revoked-client:b:7\n");
+}
+
+/* A search for each role would take minutes of CPU time. */
+static void a_purge_of_many_roles_is_cheap(void **state)
+{
+    struct auth_fixture *f = *state;
+    const clock_t start = clock();
+    struct buf all = {0};
+    struct buf missing = {0};
+    struct bytes rest;
+    struct bytes role;
+
+    for (int i = 0; i < 20000; i++)
+        buf_printf(&all, "revoked-client:agent-%05d:1799530016710\n", i);
+    rest = bytes_of(all.data, all.len);
+    record_list_find_missing(rest, bytes_of("", 0), &missing);
+    assert_int_equal(bytes_cmp(rest, bytes_of(missing.data, missing.len)), 0);
+    while (record_list_next(&rest, &role))
+        auth_note_deleted_role(f->auth, role);
+    auth_forget_deleted_roles(f->auth, &all);
+    assert_string_equal(deleted_roles(f), "");
+    assert_true(clock() - start < 10 * CLOCKS_PER_SEC);
+    buf_close(&all);
+    buf_close(&missing);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -138,6 +220,10 @@ int main(void)
         AUTH_TEST(a_claimed_name_is_kept_only_if_it_is_known),
         AUTH_TEST(a_flood_displaces_nothing),
         AUTH_TEST(a_deleted_role_is_listed_until_it_is_replaced),
+        AUTH_TEST(a_shared_user_keeps_its_count),
+        AUTH_TEST(an_applied_deletion_is_listed_until_its_waiver),
+        AUTH_TEST(a_revocation_that_a_snapshot_lacks_is_listed),
+        AUTH_TEST(a_purge_of_many_roles_is_cheap),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,8 +3,6 @@
 #include "internal.h"
 #include "password_job.h"
 
-#include "chorad/auth_notes.h"
-
 bool auth_request_read(struct rpc_call *call, uint32_t kind,
                        struct request_auth *req)
 {
@@ -55,17 +53,6 @@ PASS_ON(open_role_grant, SERVICE_ROLE_GRANT_PERMISSION,
         REQUEST_ROLE_GRANT_PERMISSION)
 PASS_ON(open_role_revoke, SERVICE_ROLE_REVOKE_PERMISSION,
         REQUEST_ROLE_REVOKE_PERMISSION)
-
-/* "chorad space limit PREFIX none" deletes a role just as a tool does that purges unknown roles.
- * Only the member that serves the call can tell them apart. */
-void auth_call_note_success(struct rpc_call *call)
-{
-    struct request_auth req;
-
-    if (call->method->open == open_role_delete && !call->is_grpc_core &&
-        request_read_auth(REQUEST_ROLE_DELETE, call->request, &req) == 0)
-        auth_note_deleted_role(services_of(call)->auth, req.name);
-}
 
 static const struct rpc_method methods[] = {
     {.name = "AuthEnable", .kind = RPC_UNARY, .open = open_enable},

@@ -124,8 +124,8 @@ static bool admit_watcher(struct watch_stream *stream,
         err = access_range(stream->call, key, end, access);
     if (err < 0)
         call_audit_refused_watch(stream->call, key, end, err);
-    if (err == ERR_PERMISSION_DENIED)
-        call_note_denial(stream->call);
+    if (err < 0)
+        call_note_failure(stream->call, err_text(err));
     if (err < 0 && stream->guard.is_shared) {
         watch_proxy_refuse(stream, req->start_revision, err);
         return false;
