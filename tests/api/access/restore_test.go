@@ -239,7 +239,9 @@ func TestRebuildListsDeadCertificates(t *testing.T) {
 
 	requireAccepted(h, issue(h, "renew", "shop").tls(t, "client"))
 	requireStates(h, map[string]string{"shop": "valid"})
-	if text := doctor() + h.Run("rotate-ca"); strings.Contains(text, "shop") {
+	// The refusals above stay among the notes for five minutes.
+	findings, _, _ := strings.Cut(doctor(), "For information")
+	if text := findings + h.Run("rotate-ca"); strings.Contains(text, "shop") {
 		t.Errorf("a renewed application is still named:\n%s", text)
 	}
 }
