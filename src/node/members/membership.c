@@ -1,6 +1,7 @@
 /* Proposes, validates and applies membership changes. */
 #include "internal.h"
 
+#include "chorad/auth_notes.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
@@ -232,6 +233,20 @@ static void change_peers(struct members *members,
         members_forget_peer(members, change->id);
 }
 
+/* A new member replays deletions from before its time, which the others may have dismissed. */
+static void forget_earlier_deletions(struct members *members,
+                                     const struct cluster_change *change)
+{
+    struct buf roles = {0};
+
+    if (change->id != members->domain->member_id ||
+        (change->type != CLUSTER_ADD && change->type != CLUSTER_ADD_LEARNER))
+        return;
+    auth_list_deleted_roles(members->domain->auth, &roles);
+    auth_forget_deleted_roles(members->domain->auth, &roles);
+    buf_close(&roles);
+}
+
 /* Validates and applies a change. Every member validates the entry itself, so
  * all of them, including etcd members, must reach the same verdict. */
 static int change_configuration(struct members *members,
@@ -254,6 +269,7 @@ static int change_configuration(struct members *members,
     cluster_apply(members->domain->cluster, &change);
     save_configuration(members);
     change_peers(members, &change);
+    forget_earlier_deletions(members, &change);
     members_changed(members);
     return 0;
 }

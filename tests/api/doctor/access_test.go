@@ -156,4 +156,8 @@ func TestDoctorExplainsLostAccessAndLostRules(t *testing.T) {
 	harness.Must(t, os.Remove(m1.File("deleted-roles")))
 	harness.Must(t, os.Remove(m2.File("deleted-roles")))
 	await(m1, "^deleted-roles ", false)
+
+	t.Log("a new member replays the dismissed deletions")
+	m1.Add("m3")
+	await(m1, "^deleted-roles ", false)
 }
