@@ -277,6 +277,19 @@ static bool endpoint_is_closed(const char *endpoint)
     return is_closed;
 }
 
+static bool lacks_user(const struct tool_connection *connection)
+{
+    struct admin *admin = tool_connection_admin(connection);
+    struct errmsg ignored = {""};
+    struct admin_names users;
+    int err = admin_connect_configured(admin, &ignored);
+
+    if (err == 0)
+        err = admin_list_users(admin, &users, &ignored);
+    admin_close(admin);
+    return err == ERR_USER_NOT_FOUND;
+}
+
 void tool_connection_advise(const struct tool_connection *connection, int code)
 {
     if (code != EXIT_FAILED || connection->config.n_endpoints == 0)
@@ -287,10 +300,10 @@ void tool_connection_advise(const struct tool_connection *connection, int code)
                     "run this as root with --dir /etc/chorad. With "
                     "--endpoints, also pass --cacert, --cert and --key.\n",
                     stderr);
-    else if (connection->uses_peer)
-        (void)fputs("If this host has been removed from the cluster, its "
-                    "certificate has no rights. In that case, run the command "
-                    "on a member's host.\n",
+    else if (connection->uses_peer && lacks_user(connection))
+        (void)fputs("This host seems to have been removed from the cluster, "
+                    "because its user no longer exists. Run the command on a "
+                    "member's host.\n",
                     stderr);
     else if (connection->advice_if_closed != NULL &&
              endpoint_is_closed(connection->config.endpoints[0]))

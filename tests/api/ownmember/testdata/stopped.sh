@@ -47,6 +47,7 @@ try stopped ./chorad app revoke shop
 try dir ./chorad app renew shop --dir /etc/chorad
 try certs ./chorad certs client shop --out certs
 try enable-auth ./chorad cluster enable-auth --user root:wrong
+try "other error" ./chorad backup now
 try variables with_variables ./chorad app list
 try "other endpoint" with_variables ETCDCTL_ENDPOINTS=https://127.0.0.1:9479 ./chorad app list --command-timeout 1s
 echo ETCD_SNAPSHOT_COUNT=many >>/etc/default/chorad
