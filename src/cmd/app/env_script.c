@@ -3,8 +3,8 @@
  * The folder is copied, so the script must find it. Only some shells tell a script its own path.
  * The others keep it open at a descriptor from 10 on, which Linux lists in /proc. The last
  * candidates are the current directory and the folder's first place. A candidate counts only if
- * it has this script's ID and is not beside another user's name, so the script never takes the
- * credentials of another application or cluster. A backslash keeps aliases from a command.
+ * it has this script's ID and is not beside another user's name. The ID covers the user, the
+ * endpoints and the certificate's CA and date. A backslash keeps aliases from a command.
  *
  * If the script fails, etcdctl gets an endpoint that cannot exist instead of its default one.
  *
@@ -132,7 +132,7 @@ void app_compose_script(struct buf *out, const struct app_script *script)
                "mark and CRLF.\n"
                "chorad_app_id=%08" PRIx32 "%08" PRIx32 "\nchorad_app_user=",
                checksum_of_text(script->user),
-               checksum_of_text(script->endpoints));
+               checksum_of_text(script->origin));
     quote_shell_word(&text, bytes_of_string(script->user));
     buf_printf(&text, "\nchorad_app_first=");
     quote_shell_word(&text, bytes_of_string(script->dir));

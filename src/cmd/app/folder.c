@@ -16,6 +16,7 @@
 #include "cmd/certs.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -209,13 +210,16 @@ static int write_env_file(struct app_session *s,
                           const char *endpoints)
 {
     char *path = realpath(folder->dir, NULL);
+    char *origin = mem_printf("%s %" PRIx64 " %" PRIx64, endpoints,
+                              (uint64_t)folder->certificate.ca_id,
+                              folder->certificate.from_s);
     struct buf text = {0};
     int err;
 
     app_compose_script(
         &text,
         &(struct app_script){.user = s->name,
-                             .endpoints = endpoints,
+                             .origin = origin,
                              .dir = path != NULL ? path : folder->dir,
                              .has_ca = has_ca_file(s),
                              .has_certificate = folder->has_certificate,
@@ -224,6 +228,7 @@ static int write_env_file(struct app_session *s,
     err = file_write_atomic(folder_path(s, folder, "etcdctl.env"), text.data,
                             text.len, 0644, &s->msg);
     buf_close(&text);
+    free(origin);
     free(path);
     return err;
 }

@@ -67,8 +67,8 @@ int app_folder_finish(struct app_session *s, struct app_folder *folder);
 
 struct app_script {
     const char *user;
-    const char *endpoints; /* with the user, they identify the folder */
-    const char *dir;       /* its absolute path */
+    const char *origin; /* with the user, it identifies the folder */
+    const char *dir;    /* the folder's absolute path */
     bool has_ca;
     bool has_certificate;
     bool has_password;
