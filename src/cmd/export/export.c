@@ -1,8 +1,9 @@
 /* Implements "chorad export": writes the store as an etcd database, and the
  * member's Raft log as a new WAL. */
+#include "internal.h"
+
 #include "cmd/export.h"
 #include "cmd/offline.h"
-#include "internal.h"
 
 #include "chorad/base/file.h"
 #include "chorad/cluster.h"

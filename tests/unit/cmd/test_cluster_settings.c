@@ -25,7 +25,8 @@ static bool is_plausible(const char *words)
     }
     if (server_flags_load(&settings, &config, &msg) < 0)
         fail_msg("%s: %s", words, msg.text);
-    err = plausible_check_flag(&config, settings.items[0].name, &msg);
+    /* The loop has cut the copy after the first flag's name. */
+    err = plausible_check_flag(&config, copy, &msg);
     config_close(&config);
     env_list_close(&settings);
     free(copy);

@@ -25,7 +25,7 @@ static int judge_harm(struct set_command *set, int err,
         return err_set(msg, ERR_INVALID, "%s (--force sets it anyway)",
                        harm->text);
     (void)fprintf(stderr, "Warning: %s.\n", harm->text);
-    set->is_in_doubt = true;
+    set->is_unverified = true;
     return 0;
 }
 
@@ -94,7 +94,7 @@ int set_check_values(struct set_command *set, struct errmsg *msg)
                          &harm, msg);
     config_close(&config);
     set->corrects_harm =
-        err == 0 && !set->is_in_doubt && had_harmful_value(set);
+        err == 0 && !set->is_unverified && had_harmful_value(set);
     return err;
 }
 

@@ -185,7 +185,7 @@ static void print_result(struct set_command *set, bool has_restarted)
                      "so it refuses new data. Set a larger "
                      "quota-backend-bytes.\n",
                      name);
-    else if (has_restarted && set->is_in_doubt)
+    else if (has_restarted && set->is_unverified)
         (void)printf("%s has restarted. Because of the warning above, check "
                      "that your clients still work with it.\n",
                      name);

@@ -34,7 +34,7 @@ struct set_command {
     /* A given flag had a value that plausible_check refuses. */
     bool corrects_harm;
     /* A warning has been printed that forbids calling the result healthy. */
-    bool is_in_doubt;
+    bool is_unverified;
 };
 
 /* ---- files.c ---- */

@@ -147,7 +147,7 @@ static int compare_after_restart(struct set_command *set, struct errmsg *msg)
                   "Warning: the settings that %s runs with were not compared "
                   "with the new ones: %s.\n",
                   set->survey.host.name, msg->text);
-    set->is_in_doubt = true;
+    set->is_unverified = true;
     return 0;
 }
 
