@@ -1,6 +1,7 @@
 /* Implements "chorad history": turns the flags into a query, and calls chorad.Audit/Search. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/key_prefix.h"
 #include "chorad/base/quote.h"
@@ -212,6 +213,7 @@ static int print_history(struct history_search *c,
     int err = ask_history(admin, &c->query, &report.found, msg);
 
     if (err == 0) {
+        CHECK(report.found != NULL);
         report.received_ms = clock_wall_ns() / NS_PER_MS;
         put_connection_flags(&flags, &c->options->connection, connection);
         if (by != NULL)
