@@ -119,7 +119,9 @@ struct admin *tool_connection_admin(const struct tool_connection *connection);
 int tool_check_enforcement(struct admin *admin, const char *feature,
                            const char *what);
 
-/* Returns whether TOOL_DEFAULT_PORT of 127.0.0.1 accepts connections. */
+/* Returns whether the port accepts connections. */
+bool tool_port_is_open(const char *host, int port);
+/* The same for TOOL_DEFAULT_PORT of 127.0.0.1. */
 bool tool_default_port_is_open(void);
 
 #endif

@@ -15,7 +15,7 @@
 
 #define DEFAULT_TLS_ENDPOINT "https://" TOOL_DEFAULT_ENDPOINT
 
-static bool port_accepts(const char *host, int port)
+bool tool_port_is_open(const char *host, int port)
 {
     int fd;
 
@@ -27,7 +27,7 @@ static bool port_accepts(const char *host, int port)
 
 bool tool_default_port_is_open(void)
 {
-    return port_accepts("127.0.0.1", TOOL_DEFAULT_PORT);
+    return tool_port_is_open("127.0.0.1", TOOL_DEFAULT_PORT);
 }
 
 static void use_admin_files(struct tool_connection *connection, const char *dir,
@@ -272,7 +272,7 @@ static bool endpoint_is_closed(const char *endpoint)
         return !tool_default_port_is_open();
     if (url_parse(&url, endpoint, NULL) < 0)
         return false;
-    is_closed = !url_is_unix(&url) && !port_accepts(url.host, url.port);
+    is_closed = !url_is_unix(&url) && !tool_port_is_open(url.host, url.port);
     url_close(&url);
     return is_closed;
 }

@@ -139,10 +139,9 @@ static bool serves_at(const struct config *config, const struct url *url)
     int err;
 
     if (url_is_unix(url) ||
-        managed_dial(url->host[0] != '\0' ? url->host : "127.0.0.1", url->port,
-                     &fd, NULL) < 0)
+        !tool_port_is_open(url->host[0] != '\0' ? url->host : "127.0.0.1",
+                           url->port))
         return false;
-    (void)close(fd);
     err = store_lock_shared(data_path(config->data_dir, DATA_STORE).text, &fd,
                             NULL);
     if (fd >= 0)

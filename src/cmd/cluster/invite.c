@@ -3,9 +3,9 @@
 #include "cmd/cluster/host.h"
 
 #include "chorad/base/clock.h"
+#include "cmd/connection.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 struct invite_options {
     const char *ttl;
@@ -33,7 +33,6 @@ static int check_join_port(const struct site *site, struct errmsg *msg)
 {
     struct managed_host host;
     int err = managed_host_read(site->dir, &host, msg);
-    int fd;
 
     if (err < 0)
         return err;
@@ -43,10 +42,7 @@ static int check_join_port(const struct site *site, struct errmsg *msg)
                        "could accept its token. Start it, or run this command "
                        "on another member's host",
                        host.name, host.port, host.address);
-    if (managed_dial(host.address, host.port + MANAGED_JOIN_PORT, &fd, NULL) ==
-        0)
-        (void)close(fd);
-    else
+    if (!tool_port_is_open(host.address, host.port + MANAGED_JOIN_PORT))
         (void)fprintf(stderr,
                       "Warning: the join port %d of %s is closed, so the token "
                       "does not work. Check ETCD_LISTEN_JOIN_URLS in %s.\n",

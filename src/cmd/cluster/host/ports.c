@@ -3,6 +3,7 @@
 #include "cmd/cluster/host.h"
 
 #include "chorad/config.h"
+#include "cmd/connection.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -154,12 +155,7 @@ int new_host_check_urls(const struct managed_host *host,
 
 bool ports_member_is_running(const struct managed_host *host)
 {
-    int fd;
-
-    if (managed_dial(host->address, host->port, &fd, NULL) < 0)
-        return false;
-    (void)close(fd);
-    return true;
+    return tool_port_is_open(host->address, host->port);
 }
 
 int ports_check_member(const char *kind, const char *address, int port,
