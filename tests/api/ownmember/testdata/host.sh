@@ -3,15 +3,8 @@
 # network and PID namespaces. Arguments: chorad, an empty directory, etcdctl.
 set -eu
 etcdctl=$3
-mount -t tmpfs tmpfs "$2"
-cd "$2"
-mkdir upper work
-cp "$1" chorad
-mount -t overlay -o lowerdir=/etc,upperdir=upper,workdir=work overlay /etc
-mount -t tmpfs tmpfs /var/lib
-mount -t tmpfs tmpfs /run
-ip link set lo up
-rm -rf /etc/chorad /etc/default/chorad
+# shellcheck source=/dev/null
+. "$(dirname "$0")/empty-host.sh"
 ./chorad cluster init --name m1 --host 127.0.0.1 --port 3379 --backup-url "file://$PWD/backups" >/dev/null
 
 (

@@ -4,15 +4,8 @@
 # shellcheck disable=SC1090,SC1091 # "cluster init" and "join" write the sourced files
 set -eu
 exec 2>&1
-mount -t tmpfs tmpfs "$2"
-cd "$2"
-mkdir upper work
-cp "$1" chorad
-mount -t overlay -o lowerdir=/etc,upperdir=upper,workdir=work overlay /etc
-mount -t tmpfs tmpfs /var/lib
-mount -t tmpfs tmpfs /run
-ip link set lo up
-rm -rf /etc/chorad /etc/default/chorad
+# shellcheck source=/dev/null
+. "$(dirname "$0")/empty-host.sh"
 export ETCDCTL_COMMAND_TIMEOUT=30s
 
 start() {
