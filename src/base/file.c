@@ -101,16 +101,6 @@ int file_read_at(int fd, uint64_t at, void *out, size_t len, struct errmsg *msg)
     return 0;
 }
 
-int file_push(int fd, uint64_t at, size_t len, struct errmsg *msg)
-{
-    if (sync_file_range(fd, (off_t)at, (off_t)len,
-                        SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) !=
-            0 &&
-        errno != ENOSYS)
-        return err_errno(msg, errno, "write");
-    return 0;
-}
-
 /* An existing name is replaced, because it may be a link that another user has left. */
 static int open_new_file(const char *path, mode_t mode)
 {

@@ -29,11 +29,6 @@ int file_write_atomic(const char *path, const void *data, size_t len,
  * signals. */
 int file_write_all(int fd, const void *data, size_t len, struct errmsg *msg);
 
-/* Writes back the dirty pages of the range (sync_file_range), so that they do
- * not accumulate. A sync is still needed for durability, and does not repeat an
- * error that was reported here. A `len` of 0 means to the end of the file. */
-int file_push(int fd, uint64_t at, size_t len, struct errmsg *msg);
-
 /* Creates the directory and its missing ancestors with mode 0700, and syncs the
  * parent of each new one. Succeeds if the directory exists; ERR_EXISTS if a
  * non-directory has the name. */

@@ -9,6 +9,7 @@
 #include "chorad/base/queue.h"
 #include "chorad/base/size.h"
 #include "chorad/base/units.h"
+#include "chorad/base/writeback.h"
 #include "inbound.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -16,12 +17,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
-/* Approximate bytes that one job writes. One more batch is collected meanwhile.
- * Each batch is written back to disk before the next, because writing the whole
- * image in the final sync would occupy the disk for seconds. */
-#define BATCH ((size_t)256 << 10)
+/* A job writes all bytes that have arrived since the previous one began. Reading pauses
+ * at this many, so a busy machine needs few handovers between the loop and a worker. */
+#define COLLECTED_MAX ((size_t)3 << 20)
 
 struct download {
     struct peers *peers;
@@ -47,6 +48,8 @@ struct download {
     bool syncing;
     struct buf writing;
     int fd;
+    uint64_t written;
+    struct writeback writeback;
     char *tmp;  /* the incomplete file, or NULL */
     char *path; /* the complete, synced file, or NULL */
     int err;
@@ -85,6 +88,22 @@ static int open_tmp(struct download *d)
     return check_space(d);
 }
 
+static int write_collected(struct download *d)
+{
+    int err = 0;
+
+    for (size_t at = 0; at < d->writing.len && err == 0;) {
+        size_t len = MIN(d->writing.len - at, WRITEBACK_BATCH_MIN);
+
+        err = file_write_all(d->fd, d->writing.data + at, len, &d->msg);
+        at += len;
+        d->written += len;
+        if (err == 0)
+            err = writeback_advance(&d->writeback, d->fd, d->written, &d->msg);
+    }
+    return err;
+}
+
 static int make_durable(struct download *d)
 {
     uint64_t before = clock_mono_ns();
@@ -117,10 +136,8 @@ static void on_work(struct net_work *work)
 
     if (d->fd < 0)
         err = open_tmp(d);
-    if (err == 0 && d->writing.len > 0)
-        err = file_write_all(d->fd, d->writing.data, d->writing.len, &d->msg);
     if (err == 0)
-        err = file_push(d->fd, 0, 0, &d->msg);
+        err = write_collected(d);
     if (err == 0 && d->syncing)
         err = make_durable(d);
     /* After a successful sync, `tmp` is NULL, so remove_tmp only closes the fd.
@@ -243,7 +260,7 @@ static void write_more(struct download *d)
     struct buf empty = d->writing;
 
     /* One job at a time keeps the bytes in order. */
-    if (d->working || (!d->whole && d->filling.len < BATCH))
+    if (d->working || (!d->whole && d->filling.len < WRITEBACK_BATCH_MIN))
         return;
     empty.len = 0;
     d->writing = d->filling;
@@ -341,7 +358,7 @@ unsigned download_take(struct download *d, struct bytes in, const char **text)
     write_more(d);
     /* The disk is slower than the network. Pausing the reads lets TCP flow
      * control slow the sender. */
-    if (d->working && d->filling.len >= BATCH && !d->holding) {
+    if (d->working && d->filling.len >= COLLECTED_MAX && !d->holding) {
         d->holding = true;
         d->events->hold(d->arg, true);
     }

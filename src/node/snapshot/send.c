@@ -60,10 +60,12 @@ struct snapshot_send {
 
 /* ---- the thread ---- */
 
-/* The image is written in pieces of a pipe's capacity. It is produced page by
- * page, and each write costs an event-loop iteration on this member and on the
- * recipient. */
-#define PIECE_BYTES ((size_t)64 << 10)
+/* The image is produced page by page, but written in pieces, because each write can
+ * cost an event-loop iteration on this member and on the recipient. */
+#define PIECE_BYTES ((size_t)128 << 10)
+/* The thread has a low priority, so it may wait long for a CPU whenever the pipe was
+ * full. This is the largest capacity that Linux grants by default. */
+#define PIPE_BYTES (1 << 20)
 #define PIPE_POLL_MS 100
 
 struct image {
@@ -196,6 +198,8 @@ static int send_thread(struct engine_thread *thread, struct errmsg *msg)
     pacing_mark_background();
     if (pipe2(s->pipe, O_CLOEXEC | O_NONBLOCK) != 0)
         return err_errno(msg, errno, "create a pipe");
+    /* A pipe that keeps its default capacity is only slower. */
+    (void)fcntl(s->pipe[1], F_SETPIPE_SZ, PIPE_BYTES);
     if (make_image(s, msg) < 0)
         log_warn("failed to create a snapshot for a member",
                  LOG_HEX("to", s->to), LOG_STR("error", msg->text));

@@ -12,6 +12,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/pacing.h"
+#include "chorad/base/writeback.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -38,6 +39,7 @@ struct writing {
     uint64_t records;    /* counters.records at the start */
     uint64_t blocks;
     uint64_t at; /* the file offset of the next block */
+    struct writeback writeback;
     struct checkpoint_head head;
     struct checkpoint_end end;
     struct buf out;    /* the block being filled */
@@ -72,9 +74,6 @@ static int leave_room(const struct writing *w, size_t len)
                    (unsigned)(KEEP_FREE >> 20));
 }
 
-/* Writes the block, has the kernel write it back, and evicts it from the page
- * cache. Only startup reads the file, so its cached pages would only displace
- * those that readers need. */
 static int end_block(struct writing *w)
 {
     size_t len = w->out.len - CHECKPOINT_BLOCK_LEN;
@@ -90,14 +89,9 @@ static int end_block(struct writing *w)
     err = leave_room(w, w->out.len);
     if (err == 0)
         err = file_write_all(w->fd, w->out.data, w->out.len, w->msg);
-    if (err == 0)
-        err = file_push(w->fd, w->at, w->out.len, w->msg);
-    if (err < 0)
-        return err;
-    (void)posix_fadvise(w->fd, (off_t)w->at, (off_t)w->out.len,
-                        POSIX_FADV_DONTNEED);
     w->at += w->out.len;
-    return 0;
+    return err < 0 ? err
+                   : writeback_advance(&w->writeback, w->fd, w->at, w->msg);
 }
 
 static int write_head(struct writing *w)
@@ -250,9 +244,12 @@ static int write_file(struct writing *w, const char *path)
     w->fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (w->fd < 0)
         return err_errno(w->msg, errno, "%s", path);
+    /* Only startup reads the file. */
+    w->writeback.evicts = true;
     err = write_all(w);
     if (err == 0 && fdatasync(w->fd) != 0)
         err = err_errno(w->msg, errno, "%s: sync", path);
+    (void)posix_fadvise(w->fd, 0, 0, POSIX_FADV_DONTNEED);
     if (close(w->fd) != 0 && err == 0)
         err = err_errno(w->msg, errno, "%s", path);
     return err;

@@ -4,18 +4,20 @@
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
+#include "chorad/base/writeback.h"
 #include <errno.h>
 #include <stdlib.h>
 
-/* Bytes of records per transaction. Each transaction is written back in one
- * burst, which delays other writes to the disk. None is synced, because an
+/* Bytes of records per transaction. LMDB writes to the file only when it commits, so
+ * a larger one would exceed a serial step of the writeback. None is synced, because an
  * unfinished store is discarded. */
-#define TXN_BYTES (256 << 10)
+#define TXN_BYTES WRITEBACK_BATCH_MIN
 
 struct store_builder {
     char *dir;
     char *path;
     bool no_sync;
+    struct writeback writeback;
     struct store_env *env;
     MDB_txn *txn;
     MDB_cursor *cursor; /* of `bucket`, in `txn` */
@@ -60,7 +62,7 @@ static int commit_builder_txn(struct store_builder *b, struct errmsg *msg)
     if (err < 0 || b->no_sync)
         return err;
     CHECK(mdb_env_get_fd(b->env->mdb, &fd) == 0);
-    err = file_push(fd, 0, 0, msg);
+    err = writeback_advance(&b->writeback, fd, store_env_file_size(b->env), msg);
     return err < 0 ? err_wrap(msg, err, "%s", b->path) : 0;
 }
 

@@ -4,6 +4,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 
+#include "chorad/base/writeback.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -11,10 +12,6 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-/* An upload is written back in steps of this size, because a large backlog of
- * dirty pages would delay WAL syncs on the same disk. */
-#define WRITEBACK_BYTES ((uint64_t)1 << 20)
 
 struct dir_sink {
     struct byte_sink base;
@@ -24,7 +21,7 @@ struct dir_sink {
     char *upload;
     int fd;
     uint64_t written;
-    uint64_t pushed;
+    struct writeback writeback;
 };
 
 static int dir_sink_write(struct byte_sink *base, struct bytes data,
@@ -36,13 +33,8 @@ static int dir_sink_write(struct byte_sink *base, struct bytes data,
     if (err == 0)
         err = file_write_all(sink->fd, data.data, data.len, msg);
     sink->written += data.len;
-    if (err == 0 && sink->written - sink->pushed >= WRITEBACK_BYTES) {
-        err = file_push(sink->fd, sink->pushed, 0, msg);
-        /* Drop the written pages. A base snapshot can be as large as the
-         * database, and would evict the database from the page cache. */
-        (void)posix_fadvise(sink->fd, 0, 0, POSIX_FADV_DONTNEED);
-        sink->pushed = sink->written;
-    }
+    if (err == 0)
+        err = writeback_advance(&sink->writeback, sink->fd, sink->written, msg);
     return err < 0 ? err_wrap(msg, err, "%s", sink->path) : 0;
 }
 
@@ -137,6 +129,8 @@ static int dir_create(struct objstore *store, const char *name,
         (struct byte_sink){dir_sink_write, dir_sink_finish, dir_sink_close};
     sink->store = store;
     sink->fd = -1;
+    /* A base snapshot can be as large as the database. */
+    sink->writeback.evicts = true;
     sink->path = mem_printf("%s/%s", store->location, name);
     slash = strrchr(sink->path, '/');
     sink->dir = mem_printf("%.*s", (int)(slash - sink->path), sink->path);

@@ -1,0 +1,100 @@
+/* Writes a growing file back in batches, whose size follows the disk's latency. */
+#include "chorad/base/writeback.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/pacing.h"
+#include <errno.h>
+#include <fcntl.h>
+
+/* A serial step follows this many pipelined ones. It measures the disk again, so
+ * that one stall does not enlarge the batches for the rest of the file. */
+#define PIPELINED_MAX 32
+
+static uint64_t clamp_batch(uint64_t bytes)
+{
+    if (bytes < WRITEBACK_BATCH_MIN)
+        return WRITEBACK_BATCH_MIN;
+    return bytes < WRITEBACK_BATCH_MAX ? bytes : WRITEBACK_BATCH_MAX;
+}
+
+/* A wait that is longer than a serial step was spent in the disk's queue, so more
+ * bytes would only lengthen that queue. A very short one shows that the producer is
+ * the limit. Between the two, the limit is the disk's latency. */
+uint64_t writeback_next_batch(const struct writeback *writeback,
+                              uint64_t waited_ns)
+{
+    if (waited_ns > writeback->serial_ns + writeback->serial_ns / 4)
+        return clamp_batch(writeback->batch / 2);
+    if (waited_ns < writeback->serial_ns / 4)
+        return writeback->batch;
+    return clamp_batch(writeback->batch * 2);
+}
+
+/* Applies `flags` to the file up to `end`, where 0 means all of it. */
+static int sync_up_to(int fd, uint64_t end, unsigned flags, struct errmsg *msg)
+{
+    /* Some sandboxes lack this call. The final sync then writes everything. */
+    if (sync_file_range(fd, 0, (off_t)end, flags) != 0 && errno != ENOSYS)
+        return err_errno(msg, errno, "write");
+    return 0;
+}
+
+static int finish_started(struct writeback *writeback, int fd,
+                          struct errmsg *msg)
+{
+    if (writeback->finished == writeback->started)
+        return 0;
+    writeback->finished = writeback->started;
+    return sync_up_to(fd, writeback->started, SYNC_FILE_RANGE_WAIT_BEFORE, msg);
+}
+
+static int take_serial_step(struct writeback *writeback, int fd,
+                            uint64_t length, struct errmsg *msg)
+{
+    int err = finish_started(writeback, fd, msg);
+    uint64_t began_ns = clock_mono_ns();
+
+    if (err == 0)
+        err = sync_up_to(
+            fd, 0, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER, msg);
+    writeback->serial_ns = clock_mono_ns() - began_ns;
+    if (writeback->batch < 2 * WRITEBACK_BATCH_MIN)
+        writeback->batch = 2 * WRITEBACK_BATCH_MIN;
+    writeback->pipelined = PIPELINED_MAX;
+    writeback->started = length;
+    writeback->finished = length;
+    return err;
+}
+
+static int take_pipelined_step(struct writeback *writeback, int fd,
+                               uint64_t length, struct errmsg *msg)
+{
+    int err = sync_up_to(fd, 0, SYNC_FILE_RANGE_WRITE, msg);
+    uint64_t began_ns = clock_mono_ns();
+
+    if (err == 0)
+        err = finish_started(writeback, fd, msg);
+    writeback->batch =
+        writeback_next_batch(writeback, clock_mono_ns() - began_ns);
+    writeback->pipelined--;
+    writeback->started = length;
+    return err;
+}
+
+int writeback_advance(struct writeback *writeback, int fd, uint64_t length,
+                      struct errmsg *msg)
+{
+    bool is_serial =
+        writeback->pipelined == 0 || pacing_wal_is_busy(clock_mono_ns());
+    int err;
+
+    if (length < writeback->started +
+                     (is_serial ? WRITEBACK_BATCH_MIN : writeback->batch))
+        return 0;
+    err = is_serial ? take_serial_step(writeback, fd, length, msg)
+                    : take_pipelined_step(writeback, fd, length, msg);
+    if (writeback->evicts)
+        (void)posix_fadvise(fd, 0, (off_t)writeback->finished,
+                            POSIX_FADV_DONTNEED);
+    return err;
+}
