@@ -5,29 +5,31 @@
 #include "chorad/base/pacing.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
 
 /* A serial step follows this many pipelined ones. It measures the disk again, so
  * that one stall does not enlarge the batches for the rest of the file. */
 #define PIPELINED_MAX 32
+#define BATCH_MAX ((uint64_t)16 << 20)
 
-static uint64_t clamp_batch(uint64_t bytes)
+/* Sizes the next batch after a wait for `awaited` bytes. A wait that is longer than a
+ * serial step was spent in the disk's queue, which more bytes would only lengthen. A very
+ * short one shows that the producer is the limit. Between the two, it is the latency.
+ *
+ * The awaited batch is not the newest one. Doubling the newest one finds the size
+ * sooner, but overshoots it, and so stops once a queue has been seen. */
+static void resize_batch(struct writeback *writeback, uint64_t awaited,
+                         uint64_t waited_ns)
 {
-    if (bytes < WRITEBACK_BATCH_MIN)
-        return WRITEBACK_BATCH_MIN;
-    return bytes < WRITEBACK_BATCH_MAX ? bytes : WRITEBACK_BATCH_MAX;
-}
+    uint64_t batch = writeback->batch;
 
-/* A wait that is longer than a serial step was spent in the disk's queue, so more
- * bytes would only lengthen that queue. A very short one shows that the producer is
- * the limit. Between the two, the limit is the disk's latency. */
-uint64_t writeback_next_batch(const struct writeback *writeback,
-                              uint64_t waited_ns)
-{
-    if (waited_ns > writeback->serial_ns + writeback->serial_ns / 4)
-        return clamp_batch(writeback->batch / 2);
-    if (waited_ns < writeback->serial_ns / 4)
-        return writeback->batch;
-    return clamp_batch(writeback->batch * 2);
+    if (waited_ns > writeback->serial_ns + writeback->serial_ns / 8) {
+        writeback->has_queued = true;
+        batch = awaited / 2;
+    } else if (waited_ns >= writeback->serial_ns / 4) {
+        batch = 2 * (writeback->has_queued ? MIN(batch, awaited) : batch);
+    }
+    writeback->batch = MIN(MAX(batch, WRITEBACK_BATCH_MIN), BATCH_MAX);
 }
 
 /* Applies `flags` to the file up to `end`, where 0 means all of it. */
@@ -58,8 +60,7 @@ static int take_serial_step(struct writeback *writeback, int fd,
         err = sync_up_to(
             fd, 0, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER, msg);
     writeback->serial_ns = clock_mono_ns() - began_ns;
-    if (writeback->batch < 2 * WRITEBACK_BATCH_MIN)
-        writeback->batch = 2 * WRITEBACK_BATCH_MIN;
+    writeback->batch = MAX(writeback->batch, 2 * WRITEBACK_BATCH_MIN);
     writeback->pipelined = PIPELINED_MAX;
     writeback->started = length;
     writeback->finished = length;
@@ -69,13 +70,14 @@ static int take_serial_step(struct writeback *writeback, int fd,
 static int take_pipelined_step(struct writeback *writeback, int fd,
                                uint64_t length, struct errmsg *msg)
 {
+    uint64_t awaited = writeback->started - writeback->finished;
     int err = sync_up_to(fd, 0, SYNC_FILE_RANGE_WRITE, msg);
     uint64_t began_ns = clock_mono_ns();
 
     if (err == 0)
         err = finish_started(writeback, fd, msg);
-    writeback->batch =
-        writeback_next_batch(writeback, clock_mono_ns() - began_ns);
+    if (awaited > 0)
+        resize_batch(writeback, awaited, clock_mono_ns() - began_ns);
     writeback->pipelined--;
     writeback->started = length;
     return err;

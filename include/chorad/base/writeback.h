@@ -21,7 +21,6 @@
 #include <stdint.h>
 
 #define WRITEBACK_BATCH_MIN ((uint64_t)256 << 10)
-#define WRITEBACK_BATCH_MAX ((uint64_t)16 << 20)
 
 /* The state of one file, which starts as all zeros except for `evicts`. */
 struct writeback {
@@ -32,16 +31,14 @@ struct writeback {
     uint64_t finished;  /* the offset up to which they have completed */
     uint64_t batch;     /* bytes in the next pipelined step */
     uint64_t serial_ns; /* the duration of the last serial step */
-    unsigned pipelined; /* the steps that may be pipelined before the next serial one */
+    unsigned
+        pipelined; /* the steps that may be pipelined before the next serial one */
+    bool has_queued; /* a batch has been too large for the disk */
 };
 
 /* Reports that the file now has `length` bytes, and takes a step if a batch is complete.
  * Earlier pages that have changed again are written too. It blocks. */
 int writeback_advance(struct writeback *writeback, int fd, uint64_t length,
                       struct errmsg *msg);
-
-/* Returns the size of the batch that follows a pipelined step which has waited that long. */
-uint64_t writeback_next_batch(const struct writeback *writeback,
-                              uint64_t waited_ns);
 
 #endif

@@ -62,7 +62,8 @@ static int commit_builder_txn(struct store_builder *b, struct errmsg *msg)
     if (err < 0 || b->no_sync)
         return err;
     CHECK(mdb_env_get_fd(b->env->mdb, &fd) == 0);
-    err = writeback_advance(&b->writeback, fd, store_env_file_size(b->env), msg);
+    err =
+        writeback_advance(&b->writeback, fd, store_env_file_size(b->env), msg);
     return err < 0 ? err_wrap(msg, err, "%s", b->path) : 0;
 }
 
