@@ -71,7 +71,7 @@ struct store;
 struct store_config {
     const char *dir;    /* member/kv; created with mode 0700 if missing */
     uint64_t map_bytes; /* preferred initial map size; it grows as needed */
-    uint64_t flush_interval_ns; /* 0: 100 ms */
+    uint64_t flush_interval_ns; /* 0: 100 ms, or up to 1 s for a small batch */
     uint32_t flush_ops; /* queued operations that trigger a flush; 0: 10000 */
     bool no_sync;       /* --unsafe-no-fsync */
     bool aside;         /* a temporary second store: it exports no metrics */

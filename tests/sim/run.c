@@ -47,7 +47,7 @@ static void choose_background_jobs(void)
 {
     struct member_settings *s = &member_settings;
 
-    s->flush_interval_ns = sim_chance(600) ? 100 * SIM_MS : SIM_S;
+    s->flush_interval_ns = sim_chance(600) ? 0 : SIM_S;
     s->scrub_ns =
         nemesis_settings.harm > 0 ? 2 * SIM_S : sometimes_seconds(2, 9);
     s->checkpoint_ns = sometimes_seconds(1, 5);

@@ -6,7 +6,6 @@
 #include "chorad/base/units.h"
 
 #define DEFAULT_QUOTA_BYTES (INT64_C(2) << 30)
-#define DEFAULT_FLUSH_INTERVAL_NS (100 * (int64_t)NS_PER_MS)
 #define DEFAULT_FLUSH_OPS 10000
 #define DEFAULT_COMPACT_BATCH 1000
 #define DEFAULT_COMPACT_PAUSE_NS (10 * (int64_t)NS_PER_MS)

@@ -124,7 +124,7 @@ static void settle_numbers(struct config *config, const struct config *defaults)
         config->flags.catchup_entries = defaults->flags.catchup_entries;
     if (config->quota_backend_bytes == 0)
         config->quota_backend_bytes = DEFAULT_QUOTA_BYTES;
-    or_default(&config->flags.flush_interval_ns, DEFAULT_FLUSH_INTERVAL_NS);
+    or_default(&config->flags.flush_interval_ns, 0); /* the store chooses */
     or_default(&config->backend_batch_limit, DEFAULT_FLUSH_OPS);
     or_default(&config->compaction_batch_limit, DEFAULT_COMPACT_BATCH);
     or_default(&config->flags.compact_pause_ns, DEFAULT_COMPACT_PAUSE_NS);

@@ -375,7 +375,7 @@ static void flush_batch(struct store *store)
         store_fail(store, err, &msg);
     }
     pthread_mutex_lock(&store->lock);
-    store->due_ns = 0;
+    store_interval_end(store, clock_mono_ns());
     if (err == 0)
         store->flushed = mark.count;
 }
@@ -420,9 +420,7 @@ static bool batch_due(struct store *store, uint64_t now)
 {
     if (!is_pending(store))
         return false;
-    /* The interval starts when this thread first finds unflushed writes. */
-    if (store->due_ns == 0)
-        store->due_ns = now + store->config.flush_interval_ns;
+    store_interval_update(store, now);
     if (store->stopping || store->wanted > store->flushed.entries)
         return true;
     return !store->held &&

@@ -50,6 +50,7 @@ struct op {
 /* Totals since open, up to some position in the queue. */
 struct ops_count {
     uint64_t seq;     /* puts and deletes */
+    uint64_t others;  /* those of them that are not for keys or leases */
     uint64_t entries; /* puts, deletes and marks */
     uint64_t bytes;   /* memory */
     uint64_t pages;   /* estimated bytes in the file */
@@ -340,6 +341,8 @@ struct store {
     pthread_t thread;
     bool stopped;    /* the flush thread has been joined */
     uint64_t due_ns; /* flush thread only: the interval's end, or 0 */
+    /* Flush thread only: until then, a small batch may wait for more intervals. */
+    uint64_t postpone_until_ns;
     /* Flush thread only: queued bytes that later batches may take. */
     uint64_t backlog;
     struct store_hold hold;
@@ -486,6 +489,11 @@ void store_resume_readers(struct store *store);
 unsigned store_readers_active(struct store *store);
 void store_report_corrupt(struct store *store, enum store_bucket bucket,
                           struct bytes key);
+
+/* interval.c, on the flush thread and under the lock. The first sets due_ns while writes are
+ * unflushed, and the second clears it after a batch. */
+void store_interval_update(struct store *store, uint64_t now_ns);
+void store_interval_end(struct store *store, uint64_t now_ns);
 
 /* builder.c: as store_builder_open, for a file that is empty or absent. */
 int store_builder_open_file(const char *dir, const char *name,

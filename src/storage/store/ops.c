@@ -160,6 +160,7 @@ struct op *store_ops_append(struct ops *ops, enum op_kind kind,
     op = reserve_op(ops, op_bytes(&head));
     *op = head;
     ops->count.seq++;
+    ops->count.others += bucket != STORE_KEY && bucket != STORE_LEASE;
     ops->count.pages += pages;
     return op;
 }

@@ -261,8 +261,6 @@ static struct store *new_store(const struct store_config *config)
     store->config = *config;
     store->dir = mem_strdup(config->dir);
     store->config.dir = store->dir;
-    if (config->flush_interval_ns == 0)
-        store->config.flush_interval_ns = DEFAULT_FLUSH_INTERVAL_NS;
     if (config->flush_ops == 0)
         store->config.flush_ops = DEFAULT_FLUSH_OPS;
     store->env_config.map_bytes = config->map_bytes;

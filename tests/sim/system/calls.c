@@ -537,7 +537,7 @@ SIM_WRAP(int, fcntl, int fd, int command, ...)
         return h->direct ? O_DIRECT : 0;
     if (command == F_OFD_SETLK || command == F_SETLK || command == F_SETLKW ||
         command == F_GETFD || command == F_SETFD || command == F_SETSIG ||
-        command == F_SETLEASE)
+        command == F_SETLEASE || command == F_SETPIPE_SZ)
         return 0;
     if (command == F_DUPFD_CLOEXEC) {
         h->file->refs++;

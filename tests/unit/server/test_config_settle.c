@@ -61,7 +61,7 @@ static void test_zeros_become_defaults(void **state)
            NULL);
     assert_string_equal(c->data_dir, "default.etcd");
     assert_int_equal(c->quota_backend_bytes, (int64_t)2 << 30);
-    assert_int_equal(c->flags.flush_interval_ns, 100000000);
+    assert_int_equal(c->flags.flush_interval_ns, 0);
     assert_int_equal(c->backend_batch_limit, 10000);
     assert_int_equal(c->compaction_batch_limit, 1000);
     assert_int_equal(c->flags.compact_pause_ns, 10000000);
