@@ -7,9 +7,11 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-/* Bytes per write. It is small, so that a WAL sync never waits behind much
- * zero-filling. */
-#define ZERO_WRITE_BYTES ((uint64_t)64 * 1024)
+/* Bytes per write. A paced write is small, so that a WAL sync never waits behind much
+ * zero-filling. Without pacing the WAL is not in use yet, and the caller waits for
+ * each write. */
+#define PACED_WRITE_BYTES ((uint64_t)64 << 10)
+#define ZERO_WRITE_BYTES ((uint64_t)1 << 20)
 #define BLOCK_BYTES ((uint64_t)4096)
 
 /* This buffer is never modified. */
@@ -36,9 +38,10 @@ static ssize_t write_zeros(int fd, size_t len, uint64_t offset)
 static int write_pieces(const struct wal_zeros *z, uint64_t offset,
                         uint64_t end, struct errmsg *msg)
 {
+    uint64_t piece = z->next != NULL ? PACED_WRITE_BYTES : ZERO_WRITE_BYTES;
+
     while (offset < end) {
-        uint64_t len =
-            end - offset < ZERO_WRITE_BYTES ? end - offset : ZERO_WRITE_BYTES;
+        uint64_t len = end - offset < piece ? end - offset : piece;
         uint64_t began = clock_mono_ns();
         ssize_t n = write_zeros(z->fd, (size_t)len, offset);
 

@@ -58,6 +58,19 @@ func TestBulkWritesRarelyWait(t *testing.T) {
 	requireFewWaits(t, trace, "/member.tmp/kv/")
 }
 
+// Each of these writes bypasses the page cache, and so waits for the disk.
+func TestNewWALIsFilledByFewWrites(t *testing.T) {
+	t.Parallel()
+	trace := filepath.Join(harness.TempDir(t), "trace")
+	harness.Start(t, harness.Options{Wrap: []string{"strace", "-D", "-f", "-y", "-qq", "--seccomp-bpf", "-o", trace,
+		"-e", "signal=none", "-e", "trace=pwrite64"}})
+	text, err := os.ReadFile(trace)
+	harness.Must(t, err)
+	if writes := strings.Count(string(text), "/0.tmp>"); writes == 0 || writes > 8 {
+		t.Errorf("the first segment took %d writes, want 1 to 8:\n%s", writes, text)
+	}
+}
+
 func TestFewPutsCauseOneCommitPerSecond(t *testing.T) {
 	t.Parallel()
 	const commits = "etcd_disk_backend_commit_duration_seconds_count"
