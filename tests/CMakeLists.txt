@@ -59,6 +59,8 @@ target_link_options(test_service_watch_resume PRIVATE
   LINKER:--wrap=mvcc_changes,--wrap=mvcc_search_changes)
 target_link_options(test_service_lock_pending PRIVATE
   LINKER:--wrap=mvcc_reader_close,--wrap=service_limits)
+target_link_options(test_service_report PRIVATE
+  LINKER:--wrap=log_rate_allows,--wrap=codec_describe,--wrap=log_write)
 target_link_options(test_standing_new_peers PRIVATE LINKER:--wrap=peers_active_since)
 target_link_options(test_auth_revoke PRIVATE LINKER:--wrap=store_put)
 target_link_options(test_compaction_wait PRIVATE

@@ -38,7 +38,8 @@ static void log_slow_apply(const struct request_type *type,
     struct pb_field found;
     struct auth_who who;
 
-    if (!log_rate_allows(&rate, clock_mono_ns(), &others))
+    if (log_level() > LOG_WARN ||
+        !log_rate_allows(&rate, clock_mono_ns(), &others))
         return;
     if (type->message != NULL && request_find(entry, &found) == 0)
         request = codec_describe(type->message, found.bytes, &arena);

@@ -27,6 +27,9 @@ struct member {
 };
 
 static struct member member;
+/* Optional. A test sets it before open_member. */
+static void (*member_on_status)(struct rpc_call *call, enum grpc_code code,
+                                const char *text);
 
 /* ---- the loop's thread ---- */
 
@@ -78,6 +81,7 @@ static void *run_member(void *arg)
                                  .flags.catchup_entries = 5000,
                                  .max_learners = 1,
                                  .flags.unsafe_no_fsync = true,
+                                 .flags.warn_apply_ns = 1,
                                  .flush_ops = 10000,
                                  .flags.flush_interval_ns = 100000000,
                                  .compact_batch = 1000,
@@ -149,6 +153,7 @@ static int open_member(void **state)
                              .keepalive_min_ms = 5000,
                              .has_leader = services_has_leader,
                              .admit = services_admit,
+                             .on_status = member_on_status,
                              .is_learner = services_is_learner,
                              .open_local = services_open_local,
                              .close_local = services_close_local};

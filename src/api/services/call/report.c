@@ -21,23 +21,37 @@ enum { OPS_IF_SUCCESS = 2, OPS_IF_FAILURE = 3 };
 /* The fields of a line, apart from its phases. */
 #define REPORT_FIELDS_MAX 16
 
-struct call_report {
+/* What decides whether a call is logged. It is cheap to collect, unlike the rest of a report. */
+struct call_timing {
     struct services *services;
+    const char *read_prefix; /* NULL unless the call is a read */
+    bool may_wait;           /* such as for a lock, so it is never slow */
+    uint64_t start_ns;
+    uint64_t read_ns; /* excludes the time that the client takes to receive */
+};
+
+/* The lines that a call gets, each with the count of those that its rate limit dropped. */
+struct chosen_lines {
+    bool has_slow_read;
+    uint64_t slow_read_others;
+    bool has_stats;
+    enum log_level stats_level;
+    uint64_t stats_others;
+};
+
+struct call_report {
+    struct call_timing timing;
     struct arena arena;
     const char *remote;
     const char *user;
     const char *request;
     char path[96];
-    const char *read_prefix; /* NULL unless the call is a read */
-    bool may_wait;           /* such as for a lock, so it is never slow */
-    int64_t request_count;   /* as in etcd, -1 where a count has no meaning */
+    int64_t request_count; /* as in etcd, -1 where a count has no meaning */
     int64_t response_count;
     size_t request_bytes;
     size_t response_bytes;
-    uint64_t start_ns;
     uint64_t proposed_ns; /* as in rpc_call.phase_end_ns */
     uint64_t applied_ns;
-    uint64_t read_ns; /* excludes the time that the client takes to receive */
     struct call_interval phases[PHASES];
     size_t n_phases;
 };
@@ -46,6 +60,55 @@ struct report_line {
     struct log_field fields[REPORT_FIELDS_MAX + PHASES];
     size_t n;
 };
+
+/* ---- choosing the lines ---- */
+
+static const char *read_prefix_of(const struct rpc_call *call)
+{
+    const char *method = call->method->name;
+
+    if (strcmp(method, "Range") == 0)
+        return "read-only range ";
+    return call->phase_end_ns[PHASE_READ] != 0 && strcmp(method, "Txn") == 0
+               ? "read-only txn "
+               : NULL;
+}
+
+static struct call_timing timing_of(const struct rpc_call *call,
+                                    uint64_t now_ns)
+{
+    return (struct call_timing){.services = services_of(call),
+                                .read_prefix = read_prefix_of(call),
+                                .may_wait = call->method->on_cancel != NULL,
+                                .start_ns = call->start_ns,
+                                .read_ns = now_ns - call->start_ns};
+}
+
+/* Counts the call in the metric and in the rate limits, so it must run once for each call. */
+static struct chosen_lines choose_lines(const struct call_timing *t,
+                                        uint64_t end_ns)
+{
+    static struct log_rate read_rate;
+    static struct log_rate stats_rate;
+    const struct module_flags *flags = &t->services->config.flags;
+    enum log_level level = log_level();
+    struct chosen_lines lines = {.has_stats = level == LOG_DEBUG,
+                                 .stats_level = LOG_DEBUG};
+
+    if (t->read_prefix != NULL && t->read_ns > (uint64_t)flags->warn_apply_ns) {
+        metric_inc(t->services->slow_apply);
+        lines.has_slow_read =
+            level <= LOG_WARN &&
+            log_rate_allows(&read_rate, end_ns, &lines.slow_read_others);
+    }
+    if (!t->may_wait && end_ns - t->start_ns > (uint64_t)flags->warn_unary_ns &&
+        level <= LOG_WARN &&
+        log_rate_allows(&stats_rate, end_ns, &lines.stats_others)) {
+        lines.has_stats = true;
+        lines.stats_level = LOG_WARN;
+    }
+    return lines;
+}
 
 /* ---- collecting the facts ---- */
 
@@ -68,7 +131,6 @@ static void count_for_report(struct call_report *r, const struct rpc_call *call,
     const char *method = call->method->name;
 
     if (strcmp(method, "Range") == 0) {
-        r->read_prefix = "read-only range ";
         r->response_count =
             measure_field(tail.len > 0 ? tail : head, COUNT_OF_RANGE);
     } else if (strcmp(method, "Put") == 0) {
@@ -76,8 +138,6 @@ static void count_for_report(struct call_report *r, const struct rpc_call *call,
     } else if (strcmp(method, "DeleteRange") == 0) {
         r->response_count = measure_field(head, COUNT_OF_DELETE);
     } else if (strcmp(method, "Txn") == 0) {
-        if (call->phase_end_ns[PHASE_READ] != 0)
-            r->read_prefix = "read-only txn ";
         r->request_count = measure_field(
             call->request, measure_field(head, TXN_HAS_SUCCEEDED) != 0
                                ? OPS_IF_SUCCESS
@@ -88,24 +148,21 @@ static void count_for_report(struct call_report *r, const struct rpc_call *call,
 }
 
 static struct call_report *new_call_report(struct rpc_call *call,
-                                           struct bytes head, struct bytes tail)
+                                           struct bytes head, struct bytes tail,
+                                           uint64_t now_ns)
 {
     struct call_report *r = mem_zalloc(sizeof(*r));
-    uint64_t now_ns = clock_mono_ns();
 
-    r->services = services_of(call);
+    r->timing = timing_of(call, now_ns);
     r->remote = arena_strdup(&r->arena, rpc_peer(call));
     r->user = arena_strdup(&r->arena, call_user(call));
     r->request = call_describe_request(call, false, &r->arena);
     (void)snprintf(r->path, sizeof(r->path), "/%s/%s", call->service->name,
                    call->method->name);
-    r->may_wait = call->method->on_cancel != NULL;
     count_for_report(r, call, head, tail);
     r->request_bytes = call->request.len;
-    r->start_ns = call->start_ns;
     r->proposed_ns = call->phase_end_ns[PHASE_QUEUE];
     r->applied_ns = call->phase_end_ns[PHASE_APPLY];
-    r->read_ns = now_ns - call->start_ns;
     r->n_phases = call_phases(call, now_ns, r->phases);
     return r;
 }
@@ -113,8 +170,8 @@ static struct call_report *new_call_report(struct rpc_call *call,
 struct call_report *call_report_begin(struct rpc_call *call, struct bytes head,
                                       const struct query_remainder *rest)
 {
-    struct call_report *r =
-        new_call_report(call, head, bytes_of(rest->tail.data, rest->tail.len));
+    struct call_report *r = new_call_report(
+        call, head, bytes_of(rest->tail.data, rest->tail.len), clock_mono_ns());
 
     r->response_bytes = head.len + rest->len;
     call->is_reported = true;
@@ -123,7 +180,7 @@ struct call_report *call_report_begin(struct rpc_call *call, struct bytes head,
 
 void call_report_add_read(struct call_report *report, uint64_t took_ns)
 {
-    report->read_ns += took_ns;
+    report->timing.read_ns += took_ns;
 }
 
 /* ---- the lines ---- */
@@ -159,26 +216,26 @@ static void log_slow_read(const struct call_report *r, const char *error,
     (void)snprintf(response, sizeof(response),
                    "range_response_count:%" PRId64 " size:%zu",
                    r->response_count, r->response_bytes);
-    line.fields[line.n++] = LOG_NS("took", r->read_ns);
-    line.fields[line.n++] = LOG_NS(
-        "expected-duration", (uint64_t)r->services->config.flags.warn_apply_ns);
-    line.fields[line.n++] = LOG_STR("prefix", r->read_prefix);
+    line.fields[line.n++] = LOG_NS("took", r->timing.read_ns);
+    line.fields[line.n++] =
+        LOG_NS("expected-duration",
+               (uint64_t)r->timing.services->config.flags.warn_apply_ns);
+    line.fields[line.n++] = LOG_STR("prefix", r->timing.read_prefix);
     line.fields[line.n++] = LOG_STR("request", r->request);
     line.fields[line.n++] = LOG_STR("response", response);
     line.fields[line.n++] = LOG_STR("remote", r->remote);
     line.fields[line.n++] = LOG_U64("request size", r->request_bytes);
     line.fields[line.n++] = LOG_U64("response size", r->response_bytes);
     finish_report_line(r, &line, error, others);
-    if (LOG_WARN >= log_level())
-        log_write(LOG_WARN, __FILE__, __LINE__, "apply request took too long",
-                  line.fields, line.n);
+    log_write(LOG_WARN, __FILE__, __LINE__, "apply request took too long",
+              line.fields, line.n);
 }
 
 static void log_request_stats(const struct call_report *r, enum log_level level,
                               uint64_t end_ns, const char *error,
                               uint64_t others)
 {
-    uint64_t took_ns = end_ns - r->start_ns;
+    uint64_t took_ns = end_ns - r->timing.start_ns;
     struct report_line line = {.n = 0};
     struct buf start = {0};
 
@@ -186,8 +243,8 @@ static void log_request_stats(const struct call_report *r, enum log_level level,
     line.fields[line.n++] = LOG_BYTES("start time", start.data, start.len);
     line.fields[line.n++] = LOG_NS("time spent", took_ns);
     if (r->proposed_ns != 0) {
-        line.fields[line.n++] =
-            LOG_NS("in queue", time_between(r->start_ns, r->proposed_ns));
+        line.fields[line.n++] = LOG_NS(
+            "in queue", time_between(r->timing.start_ns, r->proposed_ns));
         line.fields[line.n++] = LOG_NS(
             "in log and apply", time_between(r->proposed_ns, r->applied_ns));
         line.fields[line.n++] =
@@ -201,50 +258,49 @@ static void log_request_stats(const struct call_report *r, enum log_level level,
     line.fields[line.n++] = LOG_U64("response size", r->response_bytes);
     line.fields[line.n++] = LOG_STR("request content", r->request);
     finish_report_line(r, &line, error, others);
-    if (level >= log_level())
-        log_write(level, __FILE__, __LINE__, "request stats", line.fields,
-                  line.n);
+    log_write(level, __FILE__, __LINE__, "request stats", line.fields, line.n);
     buf_close(&start);
 }
 
-void call_report_end(struct call_report *r, const char *error)
+/* Writes the lines, and frees the report. */
+static void log_chosen_lines(struct call_report *r,
+                             const struct chosen_lines *lines, uint64_t end_ns,
+                             const char *error)
 {
-    static struct log_rate read_rate;
-    static struct log_rate stats_rate;
-    const struct services_config *config = &r->services->config;
-    uint64_t now_ns = clock_mono_ns();
-    uint64_t others;
-
     if (r->n_phases > 0)
-        r->phases[r->n_phases - 1].end_ns = now_ns;
-    if (r->read_prefix != NULL &&
-        r->read_ns > (uint64_t)config->flags.warn_apply_ns) {
-        metric_inc(r->services->slow_apply);
-        if (log_rate_allows(&read_rate, now_ns, &others))
-            log_slow_read(r, error, others);
-    }
-    if (!r->may_wait &&
-        now_ns - r->start_ns > (uint64_t)config->flags.warn_unary_ns &&
-        log_rate_allows(&stats_rate, now_ns, &others))
-        log_request_stats(r, LOG_WARN, now_ns, error, others);
-    else if (log_level() == LOG_DEBUG)
-        log_request_stats(r, LOG_DEBUG, now_ns, error, 0);
+        r->phases[r->n_phases - 1].end_ns = end_ns;
+    if (lines->has_slow_read)
+        log_slow_read(r, error, lines->slow_read_others);
+    if (lines->has_stats)
+        log_request_stats(r, lines->stats_level, end_ns, error,
+                          lines->stats_others);
     arena_close(&r->arena);
     free(r);
 }
 
+void call_report_end(struct call_report *r, const char *error)
+{
+    uint64_t now_ns = clock_mono_ns();
+    struct chosen_lines lines = choose_lines(&r->timing, now_ns);
+
+    log_chosen_lines(r, &lines, now_ns, error);
+}
+
+/* Under overload every call is slow, and a report would add a quarter to the cost of each. */
 void call_report(struct rpc_call *call, const char *error)
 {
-    const struct services_config *config = &services_of(call)->config;
-    uint64_t took_ns = clock_mono_ns() - call->start_ns;
+    uint64_t now_ns = clock_mono_ns();
+    struct call_timing timing;
+    struct chosen_lines lines;
     struct call_report *r;
 
-    if (call->is_reported ||
-        (took_ns <= (uint64_t)config->flags.warn_apply_ns &&
-         took_ns <= (uint64_t)config->flags.warn_unary_ns &&
-         log_level() != LOG_DEBUG))
+    if (call->is_reported)
         return;
-    r = new_call_report(call, call->response, bytes_of("", 0));
+    timing = timing_of(call, now_ns);
+    lines = choose_lines(&timing, now_ns);
+    if (!lines.has_slow_read && !lines.has_stats)
+        return;
+    r = new_call_report(call, call->response, bytes_of("", 0), now_ns);
     r->response_bytes = call->response_len;
-    call_report_end(r, error);
+    log_chosen_lines(r, &lines, now_ns, error);
 }
