@@ -112,6 +112,11 @@ void apply_set_term(struct apply *apply, uint64_t term);
 
 /* Returns whether this kind of request always needs the root role. Pure. */
 bool apply_needs_root(uint32_t kind);
+/* Appends the response to an AuthStatus, UserGet, UserList, RoleGet or RoleList request, without
+ * its header, if the caller may see it. `name` is the request's user or role. `who` is not read
+ * while auth is disabled. Loop thread only. */
+int apply_auth_query(struct auth *auth, const struct auth_who *who,
+                     uint32_t kind, struct bytes name, struct buf *out);
 /* Returns the error with which an active alarm refuses a result of request_unpack, or 0. */
 int apply_check_alarms(const struct alarms *alarms, uint32_t kind,
                        const void *req);

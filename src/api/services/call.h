@@ -285,6 +285,11 @@ struct call_proposal {
 struct proposal_queue *proposal_queue_open(struct services *services);
 void proposal_queue_close(struct proposal_queue *queue);
 
+/* Returns whether an entry with a payload of `len` bytes would exceed --max-request-bytes. */
+bool call_exceeds_entry_size(const struct rpc_call *call,
+                             const struct auth_who *who, enum request_kind kind,
+                             size_t len);
+
 /* Checks the size and proposes the payload's plain encoding, unless `client` gives up first. The
  * payload must have been decoded without an error, and must live as long as the call. `done`
  * may run before this returns. */

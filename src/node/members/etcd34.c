@@ -126,20 +126,6 @@ static struct shared *wrap_again(const struct node_request *request,
         request->kind, payload);
 }
 
-/* The entry gets a second request, UserList. etcd 3.4 sees only that one, later releases prefer
- * AuthStatus, and chorad takes the last. Neither request changes anything. */
-static void rewrite_auth_status(struct node_request *request)
-{
-    struct shared *status = wrap_again(request, request->payload);
-    struct shared *both =
-        shared_new(pb_len_size(REQUEST_USER_LIST, 0) + status->len);
-
-    memcpy(pb_put_len(both->data, REQUEST_USER_LIST, 0), status->data,
-           status->len);
-    shared_unref(status);
-    replace_entry(request, both);
-}
-
 /* etcd 3.4 ignores the hash, and hashes the plaintext itself. Later releases and chorad prefer
  * the hash. */
 static int add_plaintext_password(struct node_request *request)
@@ -179,9 +165,6 @@ static int adapt_to_etcd34(const struct members *members,
     case REQUEST_CLUSTER_VERSION:
         rewrite_version(request);
         return 0;
-    case REQUEST_AUTH_STATUS:
-        rewrite_auth_status(request);
-        return 0;
     case REQUEST_USER_ADD:
     case REQUEST_USER_CHANGE_PASSWORD:
         return add_plaintext_password(request);
@@ -201,8 +184,9 @@ int members_adapt_request(struct members *members, struct node_request *request)
         return 0;
     err = members_check_for_older_etcd(members, request);
     request->refused_by_own_state = err < 0;
-    /* etcd 3.4 applies all kinds with lower numbers as they are. */
-    if (err < 0 || request->kind < REQUEST_AUTH_STATUS)
+    /* etcd 3.4 applies all kinds with lower numbers as they are, except AuthStatus, which is
+     * never proposed. */
+    if (err < 0 || request->kind < REQUEST_USER_ADD)
         return err;
     request->etcd34_member = find_etcd34(members);
     return request->etcd34_member != 0 ? adapt_to_etcd34(members, request) : 0;

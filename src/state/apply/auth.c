@@ -45,18 +45,14 @@ static void put_listed_name(void *arg, struct bytes name)
 }
 
 /* A user without the root role may get only their own record. */
-static int get_user(struct apply_context *ctx, const struct request_auth *req)
+static int get_user(struct auth *auth, const struct auth_who *who,
+                    struct bytes name, struct buf *out)
 {
-    struct auth *auth = ctx->apply->config.auth;
+    int err = auth_may_manage(auth, who);
 
-    if (ctx->auth_on) {
-        int err = auth_may_manage(auth, &ctx->who);
-
-        if (err < 0 && bytes_cmp(auth_name(&ctx->who), req->name) != 0)
-            return err;
-    }
-    return auth_user_roles(auth, req->name, put_listed_name,
-                           &ctx->result->body);
+    if (err < 0 && bytes_cmp(auth_name(who), name) != 0)
+        return err;
+    return auth_user_roles(auth, name, put_listed_name, out);
 }
 
 static void put_listed_permission(void *arg,
@@ -74,27 +70,41 @@ static void put_listed_permission(void *arg,
 }
 
 /* A user without the root role may get only the roles that they have. */
-static int get_role(struct apply_context *ctx, const struct request_auth *req)
+static int get_role(struct auth *auth, const struct auth_who *who,
+                    struct bytes name, struct buf *out)
 {
-    struct auth *auth = ctx->apply->config.auth;
+    int err = auth_may_manage(auth, who);
 
-    if (ctx->auth_on) {
-        int err = auth_may_manage(auth, &ctx->who);
-
-        if (err < 0 && !auth_user_has(auth, auth_name(&ctx->who), req->name))
-            return err;
-    }
-    return auth_role_permissions(auth, req->name, put_listed_permission,
-                                 &ctx->result->body);
+    if (err < 0 && !auth_user_has(auth, auth_name(who), name))
+        return err;
+    return auth_role_permissions(auth, name, put_listed_permission, out);
 }
 
-static int get_status(struct apply_context *ctx)
+int apply_auth_query(struct auth *auth, const struct auth_who *who,
+                     uint32_t kind, struct bytes name, struct buf *out)
 {
-    const struct auth *auth = ctx->apply->config.auth;
+    int err = apply_needs_root(kind) ? auth_may_manage(auth, who) : 0;
 
-    encode_u64(&ctx->result->body, STATUS_ENABLED, auth_enabled(auth));
-    encode_u64(&ctx->result->body, STATUS_REVISION, auth_revision(auth));
-    return 0;
+    if (err < 0)
+        return err;
+    switch (kind) {
+    case REQUEST_AUTH_STATUS:
+        encode_u64(out, STATUS_ENABLED, auth_enabled(auth));
+        encode_u64(out, STATUS_REVISION, auth_revision(auth));
+        return 0;
+    case REQUEST_USER_GET:
+        return get_user(auth, who, name, out);
+    case REQUEST_ROLE_GET:
+        return get_role(auth, who, name, out);
+    case REQUEST_USER_LIST:
+        auth_users(auth, put_listed_name, out);
+        return 0;
+    case REQUEST_ROLE_LIST:
+        auth_roles(auth, put_listed_name, out);
+        return 0;
+    default:
+        return ERR_UNSUPPORTED;
+    }
 }
 
 /* ---- changes ---- */
@@ -170,39 +180,29 @@ static int apply_auth_kind(struct apply_context *ctx, uint32_t kind,
         return 0;
     case REQUEST_AUTHENTICATE:
         return authenticate(ctx, req);
-    case REQUEST_AUTH_STATUS:
-        return get_status(ctx);
     case REQUEST_USER_ADD:
         return auth_user_add(auth, req->name, req->no_password, password);
     case REQUEST_USER_DELETE:
         return auth_user_delete(auth, req->name);
-    case REQUEST_USER_GET:
-        return get_user(ctx, req);
     case REQUEST_USER_CHANGE_PASSWORD:
         return auth_user_set_password(auth, req->name, password);
     case REQUEST_USER_GRANT_ROLE:
         return auth_user_grant(auth, req->name, req->role);
     case REQUEST_USER_REVOKE_ROLE:
         return auth_user_revoke(auth, req->name, req->role);
-    case REQUEST_USER_LIST:
-        auth_users(auth, put_listed_name, &ctx->result->body);
-        return 0;
-    case REQUEST_ROLE_LIST:
-        auth_roles(auth, put_listed_name, &ctx->result->body);
-        return 0;
     case REQUEST_ROLE_ADD:
         return auth_role_add(auth, req->name);
     case REQUEST_ROLE_DELETE:
         return auth_role_delete(auth, req->name);
-    case REQUEST_ROLE_GET:
-        return get_role(ctx, req);
     case REQUEST_ROLE_GRANT_PERMISSION:
         return grant_permission(auth, req);
     case REQUEST_ROLE_REVOKE_PERMISSION:
         return auth_role_revoke(auth, req->name, req->permission.key,
                                 req->permission.end);
+    /* etcd, and chorad up to 0.4.0, put queries into the Raft log too. */
     default:
-        return ERR_UNSUPPORTED;
+        return apply_auth_query(auth, &ctx->who, kind, req->name,
+                                &ctx->result->body);
     }
 }
 

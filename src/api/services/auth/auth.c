@@ -1,5 +1,4 @@
-/* Implements the Auth service. Reads also go through the Raft log, so a read
- * reflects every change committed before it. */
+/* Lists the methods of the Auth service, and proposes its changes. */
 #include "internal.h"
 #include "password_job.h"
 
@@ -39,20 +38,27 @@ static void pass_on(struct rpc_call *call, enum service_type type,
 
 PASS_ON(open_enable, SERVICE_AUTH_ENABLE, REQUEST_AUTH_ENABLE)
 PASS_ON(open_disable, SERVICE_AUTH_DISABLE, REQUEST_AUTH_DISABLE)
-PASS_ON(open_status, SERVICE_AUTH_STATUS, REQUEST_AUTH_STATUS)
-PASS_ON(open_user_get, SERVICE_USER_GET, REQUEST_USER_GET)
-PASS_ON(open_user_list, SERVICE_USER_LIST, REQUEST_USER_LIST)
 PASS_ON(open_user_delete, SERVICE_USER_DELETE, REQUEST_USER_DELETE)
 PASS_ON(open_user_grant, SERVICE_USER_GRANT_ROLE, REQUEST_USER_GRANT_ROLE)
 PASS_ON(open_user_revoke, SERVICE_USER_REVOKE_ROLE, REQUEST_USER_REVOKE_ROLE)
 PASS_ON(open_role_add, SERVICE_ROLE_ADD, REQUEST_ROLE_ADD)
-PASS_ON(open_role_get, SERVICE_ROLE_GET, REQUEST_ROLE_GET)
-PASS_ON(open_role_list, SERVICE_ROLE_LIST, REQUEST_ROLE_LIST)
 PASS_ON(open_role_delete, SERVICE_ROLE_DELETE, REQUEST_ROLE_DELETE)
 PASS_ON(open_role_grant, SERVICE_ROLE_GRANT_PERMISSION,
         REQUEST_ROLE_GRANT_PERMISSION)
 PASS_ON(open_role_revoke, SERVICE_ROLE_REVOKE_PERMISSION,
         REQUEST_ROLE_REVOKE_PERMISSION)
+
+#define QUERY(function, type, kind)                                            \
+    static void function(struct rpc_call *call)                                \
+    {                                                                          \
+        auth_query_start(call, (type), (kind));                                \
+    }
+
+QUERY(open_status, SERVICE_AUTH_STATUS, REQUEST_AUTH_STATUS)
+QUERY(open_user_get, SERVICE_USER_GET, REQUEST_USER_GET)
+QUERY(open_user_list, SERVICE_USER_LIST, REQUEST_USER_LIST)
+QUERY(open_role_get, SERVICE_ROLE_GET, REQUEST_ROLE_GET)
+QUERY(open_role_list, SERVICE_ROLE_LIST, REQUEST_ROLE_LIST)
 
 static const struct rpc_method methods[] = {
     {.name = "AuthEnable", .kind = RPC_UNARY, .open = open_enable},

@@ -13,6 +13,12 @@ bool auth_request_read(struct rpc_call *call, uint32_t kind,
 
 void authenticate_open(struct rpc_call *call);
 
+/* ---- query.c ---- */
+
+/* Serves a kind of request that apply_auth_query knows. */
+void auth_query_start(struct rpc_call *call, enum service_type type,
+                      enum request_kind kind);
+
 /* ---- password_request.c: requests with a password in them ---- */
 
 void auth_user_add_open(struct rpc_call *call);

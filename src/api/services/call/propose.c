@@ -24,9 +24,11 @@
 
 /* Computing the exact size consumes a request id, so it is done only for a
  * payload near the limit. */
-static bool too_large(struct services *services, const struct auth_who *who,
-                      enum request_kind kind, size_t len)
+bool call_exceeds_entry_size(const struct rpc_call *call,
+                             const struct auth_who *who, enum request_kind kind,
+                             size_t len)
 {
+    struct services *services = services_of(call);
     struct request_stamp stamp;
 
     if (len + WRAP_MAX + who->len <= services->config.max_request_bytes)
@@ -157,7 +159,8 @@ static void check_and_queue(struct backlog_wait *wait)
         call_proposal_refuse(p, err);
         return;
     }
-    if (too_large(services, &who, p->request.kind, p->request.payload.len)) {
+    if (call_exceeds_entry_size(p->call, &who, p->request.kind,
+                                p->request.payload.len)) {
         call_observe(p->call, p->type, false, clock_mono_ns() - p->start_ns);
         call_proposal_refuse(p, ERR_REQUEST_TOO_LARGE);
         return;
