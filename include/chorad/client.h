@@ -75,6 +75,31 @@ struct client_call {
 int client_call(struct client *client, const struct client_call *call,
                 ProtobufCMessage **response, struct errmsg *msg);
 
+/* The most calls of a batch that are in flight at once. */
+#define CLIENT_BATCH_WINDOW 64
+
+/* Calls of one method that do not depend on each other. The callbacks must not use the client. */
+struct client_batch {
+    struct client_call
+        call; /* without a request; the timeout is for each call */
+    size_t count;
+    /* Returns a request, which must stay valid until the next callback. It may be asked for the
+     * same one again. */
+    const ProtobufCMessage *(*request)(void *arg, size_t index);
+    /* Receives the responses in order, and may reset the call's arena. An error ends the batch. */
+    int (*take)(void *arg, size_t index, ProtobufCMessage *response,
+                struct errmsg *msg);
+    /* Optional. This error, such as ERR_USER_NOT_FOUND, is passed to `take` as a NULL response. */
+    int absent_err;
+    void *arg;
+};
+
+/* Makes the calls concurrently, with the result of calling client_call for each in turn until one
+ * fails. Later calls may have executed by then, and a failed one is repeated even with `no_retry`,
+ * so the method should only read. */
+int client_call_batch(struct client *client, const struct client_batch *batch,
+                      struct errmsg *msg);
+
 /* Opens a stream with one request, at the endpoint that responded last. The
  * timeout applies only to authentication and to resolving the name. */
 int client_stream_open(struct client *client, const struct client_call *call,

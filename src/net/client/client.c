@@ -2,6 +2,7 @@
  * authentication. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 #include "rpc_auth.pb-c.h"
@@ -170,6 +171,23 @@ static int receive_unless_canceled(struct attempt *attempt,
     return ERR_CANCELED;
 }
 
+/* Waits for a unary call's outcome, and closes the attempt. */
+static int finish_attempt(struct attempt *attempt,
+                          const struct client_call *call,
+                          ProtobufCMessage **response, struct errmsg *msg)
+{
+    int received = receive_unless_canceled(attempt, call, response);
+    int err = received == ERR_CANCELED
+                  ? err_set(msg, received, "%s", err_text(received))
+                  : attempt_end(attempt, msg);
+
+    attempt_close(attempt);
+    if (err == 0 && received < 0)
+        err = err_set(msg, ERR_MALFORMED, "%s: cannot decode the response",
+                      call->method);
+    return err;
+}
+
 static int ask_once(struct client *client, const struct client_call *call,
                     uint64_t deadline_ns, ProtobufCMessage **response,
                     struct errmsg *msg)
@@ -177,26 +195,26 @@ static int ask_once(struct client *client, const struct client_call *call,
     struct attempt attempt;
     char *reason;
     int err = open_channel(client, call, deadline_ns, msg);
-    int received;
 
     if (err < 0)
         return err;
     free(channel_error());
     attempt_open(&attempt, client->channel, call->method, deadline_ns);
     attempt_send(&attempt, call->request, client->token, true);
-    received = receive_unless_canceled(&attempt, call, response);
-    err = received == ERR_CANCELED
-              ? err_set(msg, received, "%s", err_text(received))
-              : attempt_end(&attempt, msg);
-    attempt_close(&attempt);
-    if (err == 0 && received < 0)
-        err = err_set(msg, ERR_MALFORMED, "%s: cannot decode the response",
-                      call->method);
+    err = finish_attempt(&attempt, call, response, msg);
     reason = err == ERR_BUSY ? channel_error() : NULL;
     if (reason != NULL)
         err_set(msg, err, "%s", reason);
     free(reason);
     return err;
+}
+
+/* Each attempt gets a share of the timeout, so that an unresponsive server
+ * leaves time for the others. */
+static uint64_t attempt_share_ns(const struct client *client,
+                                 const struct client_call *call)
+{
+    return (uint64_t)call->timeout_ns / client->config->n_endpoints;
 }
 
 /* Tries the endpoints in turn, until the call succeeds, fails permanently or
@@ -205,10 +223,7 @@ static int ask(struct client *client, const struct client_call *call,
                ProtobufCMessage **response, struct errmsg *msg)
 {
     struct timespec pause = {.tv_nsec = PAUSE_MIN_NS};
-    /* Each attempt gets a share of the timeout, so that an unresponsive server
-     * leaves time for the others. */
-    uint64_t share_ns =
-        (uint64_t)call->timeout_ns / client->config->n_endpoints;
+    uint64_t share_ns = attempt_share_ns(client, call);
     struct errmsg cause = {""};
     uint64_t now_ns = clock_mono_ns();
     uint64_t deadline_ns = now_ns + (uint64_t)call->timeout_ns;
@@ -320,6 +335,25 @@ int client_call(struct client *client, const struct client_call *call,
     client->token = NULL;
     err = log_in(client, call, msg);
     return err < 0 ? err : ask(client, call, response, msg);
+}
+
+void client_begin_attempt(struct client *client, const struct client_call *call,
+                          struct attempt *attempt)
+{
+    CHECK(client->channel != NULL);
+    attempt_open(attempt, client->channel, call->method,
+                 clock_mono_ns() + attempt_share_ns(client, call));
+    attempt_send(attempt, call->request, client->token, true);
+}
+
+int client_finish_attempt(struct client *client, const struct client_call *call,
+                          struct attempt *attempt, ProtobufCMessage **response)
+{
+    int err = finish_attempt(attempt, call, response, NULL);
+
+    if (is_passing(err) && !client->config->no_retry)
+        leave_server(client);
+    return err;
 }
 
 /* ---- streams ---- */

@@ -95,6 +95,15 @@ bool attempt_has_ended(struct attempt *attempt, uint64_t deadline_ns);
  * message. */
 int attempt_end(struct attempt *attempt, struct errmsg *msg);
 
+/* client.c: sends a unary call with the channel and the token of the last client_call, to which
+ * the server must have responded. */
+void client_begin_attempt(struct client *client, const struct client_call *call,
+                          struct attempt *attempt);
+/* Waits for the outcome, and closes the attempt. After a transient error, the client has no
+ * channel until the next client_call. */
+int client_finish_attempt(struct client *client, const struct client_call *call,
+                          struct attempt *attempt, ProtobufCMessage **response);
+
 /* roots.c: returns the path of a PEM file with the system's CAs, which the first call reads.
  * NULL leaves the choice to gRPC: there are none, /proc is missing, or
  * GRPC_NOT_USE_SYSTEM_SSL_ROOTS is set. Any thread. */
