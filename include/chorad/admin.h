@@ -49,6 +49,10 @@ int admin_call_recent(struct admin *admin, const char *method,
                       const ProtobufCMessage *request,
                       const ProtobufCMessageDescriptor *type,
                       ProtobufCMessage **response, struct errmsg *msg);
+/* The same for a batch, whose call needs only a whole path and a response type. The batch starts
+ * over at each endpoint. */
+int admin_call_recent_batch(struct admin *admin, struct client_batch batch,
+                            struct errmsg *msg);
 
 /* ---- members ---- */
 
@@ -159,9 +163,14 @@ int admin_list_users(struct admin *admin, struct admin_names *out,
 /* ERR_USER_NOT_FOUND. `out` is empty after an error. */
 int admin_user_roles(struct admin *admin, const char *user,
                      struct admin_names *out, struct errmsg *msg);
-int admin_role_permissions(struct admin *admin, const char *role,
-                           const Etcdserverpb__AuthRoleGetResponse **out,
-                           struct errmsg *msg);
+/* Both read concurrently, and set *out to an array with an item for each name, which belongs to
+ * `admin`. An item is NULL if its user or role does not exist, or after an error. */
+int admin_get_users(struct admin *admin, const struct admin_names *users,
+                    const Etcdserverpb__AuthUserGetResponse ***out,
+                    struct errmsg *msg);
+int admin_get_roles(struct admin *admin, const struct admin_names *roles,
+                    const Etcdserverpb__AuthRoleGetResponse ***out,
+                    struct errmsg *msg);
 /* An empty password is none. ERR_USER_EXISTS, possibly from a second execution. */
 int admin_add_user(struct admin *admin, const char *name, const char *password,
                    struct errmsg *msg);

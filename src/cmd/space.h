@@ -21,6 +21,15 @@ struct space_summary {
 int space_ask_summary(struct admin *admin, struct bytes prefix,
                       struct space_summary *out, struct errmsg *msg);
 
+struct space_question {
+    struct bytes prefix;
+    struct space_summary summary; /* the result */
+};
+
+/* The same for many prefixes, concurrently. */
+int space_ask_summaries(struct admin *admin, struct space_question *questions,
+                        size_t count, struct errmsg *msg);
+
 /* Prints on stderr the command that removes the limit. */
 void space_print_removal(struct admin_limited target);
 

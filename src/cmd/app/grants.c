@@ -26,26 +26,80 @@ bool app_is_requested(const struct flag_list *prefixes,
     return false;
 }
 
+static struct app_grants join_permissions(
+    struct app_session *s, const Etcdserverpb__AuthRoleGetResponse **roles,
+    size_t count)
+{
+    struct buf all = {0};
+    struct app_grants grants;
+
+    for (size_t i = 0; i < count; i++)
+        if (roles[i] != NULL && roles[i]->n_perm > 0)
+            buf_append(&all, (const void *)roles[i]->perm,
+                       roles[i]->n_perm * sizeof(void *));
+    grants = (struct app_grants){.count = all.len / sizeof(void *)};
+    if (all.len > 0)
+        grants.items = (const Authpb__Permission **)arena_dup(
+            &s->arena, all.data, all.len);
+    buf_close(&all);
+    return grants;
+}
+
 int app_read_grants(struct app_session *s, const struct admin_names *roles,
                     struct app_grants *out)
 {
-    struct buf all = {0};
-    int err = 0;
+    const Etcdserverpb__AuthRoleGetResponse **found;
+    int err = admin_get_roles(s->admin, roles, &found, &s->msg);
 
-    for (size_t i = 0; i < roles->count && err == 0; i++) {
-        const Etcdserverpb__AuthRoleGetResponse *role;
-
-        err = admin_role_permissions(s->admin, roles->items[i], &role, &s->msg);
-        if (err == 0 && role->n_perm > 0)
-            buf_append(&all, (const void *)role->perm,
-                       role->n_perm * sizeof(void *));
-        if (err == ERR_ROLE_NOT_FOUND)
-            err = 0;
-    }
-    *out = (struct app_grants){.count = all.len / sizeof(void *)};
-    if (all.len > 0)
-        out->items = (const Authpb__Permission **)arena_dup(&s->arena, all.data,
-                                                            all.len);
-    buf_close(&all);
+    *out = join_permissions(s, found, roles->count);
     return err;
+}
+
+/* Reads the roles of all the accounts in one batch. */
+static int read_account_grants(struct app_session *s,
+                               const struct app_accounts *accounts)
+{
+    const Etcdserverpb__AuthRoleGetResponse **found;
+    struct admin_names roles = {0};
+    size_t count = 0;
+    int err;
+
+    for (size_t i = 0; i < accounts->count; i++)
+        count += accounts->items[i].roles.count;
+    roles.items = arena_alloc(&s->arena, (count + 1) * sizeof(*roles.items));
+    for (size_t i = 0; i < accounts->count; i++)
+        for (size_t k = 0; k < accounts->items[i].roles.count; k++)
+            roles.items[roles.count++] = accounts->items[i].roles.items[k];
+    err = admin_get_roles(s->admin, &roles, &found, &s->msg);
+    for (size_t i = 0; i < accounts->count; i++) {
+        struct app_account *account = &accounts->items[i];
+
+        account->grants = join_permissions(s, found, account->roles.count);
+        found += account->roles.count;
+    }
+    return err;
+}
+
+int app_read_accounts(struct app_session *s, const struct admin_names *users,
+                      struct app_accounts *out)
+{
+    const Etcdserverpb__AuthUserGetResponse **found;
+    int err = admin_get_users(s->admin, users, &found, &s->msg);
+
+    *out = (struct app_accounts){
+        .items =
+            arena_alloc(&s->arena, (users->count + 1) * sizeof(*out->items))};
+    if (err < 0)
+        return err;
+    for (size_t i = 0; i < users->count; i++) {
+        struct admin_names roles;
+
+        if (found[i] == NULL)
+            continue;
+        roles = (struct admin_names){found[i]->roles, found[i]->n_roles};
+        if (app_is_application(users->items[i], &roles))
+            out->items[out->count++] =
+                (struct app_account){.user = users->items[i], .roles = roles};
+    }
+    return read_account_grants(s, out);
 }

@@ -97,6 +97,22 @@ struct app_grants {
 /* Collects the permissions of all the roles, in the session's arena. */
 int app_read_grants(struct app_session *s, const struct admin_names *roles,
                     struct app_grants *out);
+
+struct app_account {
+    const char *user;
+    struct admin_names roles;
+    struct app_grants grants;
+};
+
+struct app_accounts {
+    struct app_account *items;
+    size_t count;
+};
+/* Reads those of the users that exist and are applications, in the same order. After an error,
+ * `out` has a part of them. */
+int app_read_accounts(struct app_session *s, const struct admin_names *users,
+                      struct app_accounts *out);
+
 bool app_is_application(const char *user, const struct admin_names *roles);
 /* Returns whether the permission is for one of the prefixes. */
 bool app_is_requested(const struct flag_list *prefixes,

@@ -41,7 +41,6 @@ struct listing {
     struct credentials_trust trust;
     struct listed_application *items;
     size_t count;
-    bool lacks_usage; /* no endpoint reports it */
 };
 
 /* ---- reading ---- */
@@ -53,31 +52,47 @@ static const char *access_name(Authpb__Permission__Type type)
     return type == AUTHPB__PERMISSION__TYPE__WRITE ? "write" : "read";
 }
 
-static int read_listed_range(struct listing *listing,
-                             const Authpb__Permission *permission,
-                             struct listed_range *range)
+static struct listed_range listed_range_of(const struct app_session *s,
+                                           const Authpb__Permission *permission)
 {
-    struct app_session *s = listing->s;
-    struct space_summary summary = {0};
-    int err = 0;
+    struct listed_range range = {.key = codec_bytes(permission->key),
+                                 .end = codec_bytes(permission->range_end),
+                                 .is_prefix = admin_is_prefix(permission),
+                                 .access = access_name(permission->permtype)};
 
-    *range = (struct listed_range){.key = codec_bytes(permission->key),
-                                   .end = codec_bytes(permission->range_end),
-                                   .is_prefix = admin_is_prefix(permission),
-                                   .access = access_name(permission->permtype)};
-    if (!range->is_prefix)
-        return 0;
-    range->has_limit =
-        admin_find_space_limit(&s->roles, range->key, &range->limit_bytes);
-    if (!listing->lacks_usage)
-        err = space_ask_summary(s->admin, range->key, &summary, &s->msg);
-    range->used_bytes = summary.used_bytes;
-    if (summary.inherits_limit) {
+    range.has_limit =
+        range.is_prefix &&
+        admin_find_space_limit(&s->roles, range.key, &range.limit_bytes);
+    return range;
+}
+
+static void add_summary(struct listed_range *range,
+                        const struct space_summary *summary)
+{
+    range->has_usage = true;
+    range->used_bytes = summary->used_bytes;
+    if (summary->inherits_limit) {
         range->has_limit = true;
-        range->limit_bytes = summary.inherited_bytes;
+        range->limit_bytes = summary->inherited_bytes;
     }
-    listing->lacks_usage |= err == ERR_UNSUPPORTED;
-    range->has_usage = !listing->lacks_usage;
+}
+
+/* Leaves the usage out if no endpoint reports it. */
+static int read_listed_usage(struct app_session *s, struct listed_range *ranges,
+                             size_t count)
+{
+    struct space_question *questions =
+        arena_alloc(&s->arena, (count + 1) * sizeof(*questions));
+    size_t n = 0;
+    int err;
+
+    for (size_t i = 0; i < count; i++)
+        if (ranges[i].is_prefix)
+            questions[n++].prefix = ranges[i].key;
+    err = space_ask_summaries(s->admin, questions, n, &s->msg);
+    for (size_t i = 0; i < count && err == 0; i++)
+        if (ranges[i].is_prefix)
+            add_summary(&ranges[i], &(questions++)->summary);
     return err == ERR_UNSUPPORTED ? 0 : err;
 }
 
@@ -101,28 +116,35 @@ static const char *certificate_state(
     return certificate_is_due(record, clock_wall_s()) ? "due" : "valid";
 }
 
-static int read_listed_user(struct listing *listing, const char *user)
+static int fill_listing(struct listing *listing,
+                        const struct app_accounts *accounts)
 {
     struct app_session *s = listing->s;
-    struct listed_application *item = &listing->items[listing->count];
-    struct app_grants grants;
-    struct admin_names roles;
-    int err = admin_user_roles(s->admin, user, &roles, &s->msg);
+    struct listed_range *ranges;
+    size_t count = 0;
 
-    if (err < 0 || !app_is_application(user, &roles))
-        return err == ERR_USER_NOT_FOUND ? 0 : err;
-    err = app_read_grants(s, &roles, &grants);
-    listing->count++;
-    *item = (struct listed_application){
-        .name = user,
-        .credentials = admin_find_credentials(&s->roles, bytes_of_string(user)),
-        .ranges =
-            arena_alloc(&s->arena, (grants.count + 1) * sizeof(*item->ranges))};
-    item->state = certificate_state(&item->credentials, &listing->trust);
-    for (; item->count < grants.count && err == 0; item->count++)
-        err = read_listed_range(listing, grants.items[item->count],
-                                &item->ranges[item->count]);
-    return err;
+    for (size_t i = 0; i < accounts->count; i++)
+        count += accounts->items[i].grants.count;
+    ranges = arena_alloc(&s->arena, (count + 1) * sizeof(*ranges));
+    listing->count = accounts->count;
+    listing->items =
+        arena_alloc(&s->arena, (listing->count + 1) * sizeof(*listing->items));
+    count = 0;
+    for (size_t i = 0; i < accounts->count; i++) {
+        const struct app_account *account = &accounts->items[i];
+        struct listed_application *item = &listing->items[i];
+
+        *item = (struct listed_application){
+            .name = account->user,
+            .credentials = admin_find_credentials(
+                &s->roles, bytes_of_string(account->user)),
+            .ranges = ranges + count,
+            .count = account->grants.count};
+        item->state = certificate_state(&item->credentials, &listing->trust);
+        for (size_t k = 0; k < item->count; k++)
+            ranges[count++] = listed_range_of(s, account->grants.items[k]);
+    }
+    return read_listed_usage(s, ranges, count);
 }
 
 /* ---- the table ---- */
@@ -276,14 +298,15 @@ static int list_applications(struct app_session *s)
     const struct app_list_options *options = s->options;
     struct listing listing = {.s = s};
     struct admin_names users = {0};
+    struct app_accounts accounts;
     int err = admin_list_users(s->admin, &users, &s->msg);
 
     if (err == 0)
         err = admin_read_trust(s->admin, &listing.trust, &s->msg);
-    listing.items =
-        arena_alloc(&s->arena, (users.count + 1) * sizeof(*listing.items));
-    for (size_t i = 0; i < users.count && err == 0; i++)
-        err = read_listed_user(&listing, users.items[i]);
+    if (err == 0)
+        err = app_read_accounts(s, &users, &accounts);
+    if (err == 0)
+        err = fill_listing(&listing, &accounts);
     if (err < 0)
         return err_wrap(&s->msg, err, "cannot list the applications");
     if (strcmp(options->write_out, "json") == 0)

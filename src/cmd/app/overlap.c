@@ -10,12 +10,15 @@
 #include "cmd/typed_prefix.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 /* These bound the output and the time in a cluster that has a user for each of many agents.
  * Each user costs two requests, so only a prefix with a slip is compared with all of them. */
 #define NAMED_MAX 5
 #define ROUTINE_USERS_MAX 100
 #define SEARCH_NS (10 * NS_PER_S)
+/* The time is checked between steps. */
+#define USERS_PER_STEP 128
 
 struct overlap_search {
     struct app_session *s;
@@ -128,18 +131,22 @@ static void compare_with_permission(struct overlap_search *search,
     }
 }
 
-static int compare_with_user(struct overlap_search *search, const char *user)
+static int compare_with_accounts(struct overlap_search *search,
+                                 struct admin_names users)
 {
     struct app_session *s = search->s;
-    struct admin_names roles;
-    struct app_grants grants;
-    int err = admin_user_roles(s->admin, user, &roles, &s->msg);
+    struct app_accounts accounts;
+    int err = app_read_accounts(s, &users, &accounts);
 
-    if (err < 0 || !app_is_application(user, &roles))
-        return err == ERR_USER_NOT_FOUND ? 0 : err;
-    err = app_read_grants(s, &roles, &grants);
-    for (size_t i = 0; i < grants.count; i++)
-        compare_with_permission(search, user, grants.items[i]);
+    for (size_t i = 0; i < accounts.count; i++) {
+        const struct app_account *account = &accounts.items[i];
+
+        if (strcmp(account->user, s->name) == 0)
+            continue;
+        for (size_t k = 0; k < account->grants.count; k++)
+            compare_with_permission(search, account->user,
+                                    account->grants.items[k]);
+    }
     return err;
 }
 
@@ -152,13 +159,16 @@ static int compare_with_users(struct overlap_search *search)
 
     if (!search->has_slip && users.count > ROUTINE_USERS_MAX)
         users.count = ROUTINE_USERS_MAX;
-    for (size_t i = 0; i < users.count && err == 0; i++) {
+    for (size_t i = 0; i < users.count && err == 0; i += USERS_PER_STEP) {
         if (clock_mono_ns() > until_ns)
             err = err_set(&s->msg, ERR_TOOBIG,
                           "there was time for only %zu of %zu users", i,
                           users.count);
-        else if (strcmp(users.items[i], s->name) != 0)
-            err = compare_with_user(search, users.items[i]);
+        else
+            err = compare_with_accounts(
+                search,
+                (struct admin_names){users.items + i,
+                                     MIN(users.count - i, USERS_PER_STEP)});
     }
     if (search->found > NAMED_MAX)
         app_caution(

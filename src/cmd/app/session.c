@@ -12,24 +12,22 @@
 
 int app_find_sharer(struct app_session *s, const char **out)
 {
+    const Etcdserverpb__AuthUserGetResponse **found = NULL;
     struct admin_names users = {0};
     int err = 0;
 
     *out = NULL;
     if (admin_names_have(&s->roles, s->name))
         err = admin_list_users(s->admin, &users, &s->msg);
-    for (size_t i = 0; i < users.count && err == 0 && *out == NULL; i++) {
-        struct admin_names roles;
-
-        if (strcmp(users.items[i], s->name) == 0)
-            continue;
-        err = admin_user_roles(s->admin, users.items[i], &roles, &s->msg);
-        if (admin_names_have(&roles, s->name))
+    if (err == 0)
+        err = admin_get_users(s->admin, &users, &found, &s->msg);
+    for (size_t i = 0; i < users.count && err == 0 && *out == NULL; i++)
+        if (found[i] != NULL && strcmp(users.items[i], s->name) != 0 &&
+            admin_names_have(
+                &(struct admin_names){found[i]->roles, found[i]->n_roles},
+                s->name))
             *out = arena_take_string(
                 &s->arena, quote_shell_text(bytes_of_string(users.items[i])));
-        if (err == ERR_USER_NOT_FOUND)
-            err = 0;
-    }
     return err;
 }
 

@@ -12,13 +12,35 @@ struct usage_options {
     struct connection_options connection;
 };
 
-static bool is_complete(const Chorad__UsageResponse *usage)
+static int check_complete(const Chorad__UsageResponse *usage,
+                          struct errmsg *msg)
 {
+    bool is_complete = usage->smaller != NULL && usage->outside != NULL &&
+                       usage->lease_bytes <= usage->overhead_bytes;
+
     for (size_t i = 0; i < usage->n_rows; i++)
-        if (usage->rows[i]->usage == NULL)
-            return false;
-    return usage->smaller != NULL && usage->outside != NULL &&
-           usage->lease_bytes <= usage->overhead_bytes;
+        is_complete &= usage->rows[i]->usage != NULL;
+    return is_complete
+               ? 0
+               : err_set(msg, ERR_MALFORMED, "the response is incomplete");
+}
+
+static int explain_usage_error(int err, struct errmsg *msg)
+{
+    if (err == ERR_UNSUPPORTED)
+        return err_set(
+            msg, err,
+            "every endpoint that responded is etcd, its gRPC proxy, or chorad "
+            "0.3.0 or older; start a newer member, or pass one in --endpoints");
+    if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
+        return err_wrap(msg, err,
+                        "the command needs a user that may read the whole "
+                        "prefix");
+    if (err == ERR_DEADLINE || err == ERR_TIMEOUT)
+        return err_wrap(msg, err,
+                        "the member may be down, or the cluster may have no "
+                        "quorum; run \"chorad doctor\"");
+    return err;
 }
 
 int space_ask_usage(struct admin *admin, struct bytes prefix,
@@ -38,29 +60,32 @@ int space_ask_usage(struct admin *admin, struct bytes prefix,
         admin_call_recent(admin, "/chorad.Space/Usage", &request.base,
                           &chorad__usage_response__descriptor, &response, msg);
     *out = (Chorad__UsageResponse *)response;
-    if (err == ERR_UNSUPPORTED)
-        return err_set(
-            msg, err,
-            "every endpoint that responded is etcd, its gRPC proxy, or chorad "
-            "0.3.0 or older; start a newer member, or pass one in --endpoints");
-    if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
-        return err_wrap(msg, err,
-                        "the command needs a user that may read the whole "
-                        "prefix");
-    if (err == ERR_DEADLINE || err == ERR_TIMEOUT)
-        return err_wrap(msg, err,
-                        "the member may be down, or the cluster may have no "
-                        "quorum; run \"chorad doctor\"");
-    if (err == 0 && !is_complete(*out))
-        return err_set(msg, ERR_MALFORMED, "the response is incomplete");
-    return err;
+    return err < 0 ? explain_usage_error(err, msg) : check_complete(*out, msg);
 }
 
-int space_ask_summary(struct admin *admin, struct bytes prefix,
-                      struct space_summary *out, struct errmsg *msg)
+struct summary_batch {
+    struct space_question *questions;
+    Chorad__UsageRequest request;
+};
+
+static const ProtobufCMessage *request_summary(void *arg, size_t index)
 {
-    Chorad__UsageResponse *usage;
-    int err = space_ask_usage(admin, prefix, "", 0, &usage, msg);
+    struct summary_batch *batch = arg;
+    struct bytes prefix = batch->questions[index].prefix;
+
+    batch->request.prefix =
+        (ProtobufCBinaryData){prefix.len, (uint8_t *)(uintptr_t)prefix.data};
+    return &batch->request.base;
+}
+
+static int take_summary(void *arg, size_t index, ProtobufCMessage *response,
+                        struct errmsg *msg)
+{
+    const struct summary_batch *batch = arg;
+    const Chorad__UsageResponse *usage = (Chorad__UsageResponse *)response;
+    struct space_question *question = &batch->questions[index];
+    struct space_summary *out = &question->summary;
+    int err = check_complete(usage, msg);
 
     if (err < 0)
         return err;
@@ -71,12 +96,37 @@ int space_ask_summary(struct admin *admin, struct bytes prefix,
         const Chorad__SpaceLimit *limit = usage->limits[i];
 
         if (limit->inherited &&
-            bytes_cmp(codec_bytes(limit->prefix), prefix) == 0) {
+            bytes_cmp(codec_bytes(limit->prefix), question->prefix) == 0) {
             out->inherits_limit = true;
             out->inherited_bytes = limit->limit_bytes;
         }
     }
     return 0;
+}
+
+int space_ask_summaries(struct admin *admin, struct space_question *questions,
+                        size_t count, struct errmsg *msg)
+{
+    struct summary_batch state = {questions, CHORAD__USAGE_REQUEST__INIT};
+    const struct client_batch batch = {
+        .call = {.method = "/chorad.Space/Usage",
+                 .response_type = &chorad__usage_response__descriptor},
+        .count = count,
+        .request = request_summary,
+        .take = take_summary,
+        .arg = &state};
+
+    return explain_usage_error(admin_call_recent_batch(admin, batch, msg), msg);
+}
+
+int space_ask_summary(struct admin *admin, struct bytes prefix,
+                      struct space_summary *out, struct errmsg *msg)
+{
+    struct space_question question = {.prefix = prefix};
+    int err = space_ask_summaries(admin, &question, 1, msg);
+
+    *out = question.summary;
+    return err;
 }
 
 static int print_usage(const struct tool_connection *connection,

@@ -59,9 +59,9 @@ bool admin_names_have(const struct admin_names *names, const char *name)
     return false;
 }
 
-int admin_role_permissions(struct admin *admin, const char *role,
-                           const Etcdserverpb__AuthRoleGetResponse **out,
-                           struct errmsg *msg)
+static int read_role_permissions(struct admin *admin, const char *role,
+                                 const Etcdserverpb__AuthRoleGetResponse **out,
+                                 struct errmsg *msg)
 {
     Etcdserverpb__AuthRoleGetRequest request =
         ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
@@ -146,7 +146,7 @@ int admin_grant_prefix(struct admin *admin, const char *role,
     Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
     struct buf end = {0};
     const Etcdserverpb__AuthRoleGetResponse *old;
-    int err = admin_role_permissions(admin, role, &old, msg);
+    int err = read_role_permissions(admin, role, &old, msg);
 
     if (err < 0)
         return err;

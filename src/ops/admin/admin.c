@@ -114,18 +114,47 @@ int admin_call(struct admin *admin, const char *method,
     return err;
 }
 
+int admin_call_batch(struct admin *admin, struct client_batch batch,
+                     struct errmsg *msg)
+{
+    batch.call.timeout_ns = admin->config.timeout_ns;
+    batch.call.arena = &admin->arena;
+    batch.call.canceled = admin->config.canceled;
+    return client_call_batch(admin->connection->client, &batch, msg);
+}
+
+/* Returns how many connections are tried for a method that some members lack. */
+static size_t tries_for_recent(const struct admin *admin)
+{
+    return MAX(admin->config.client->n_endpoints, BALANCED_MEMBERS_MAX);
+}
+
 int admin_call_recent(struct admin *admin, const char *method,
                       const ProtobufCMessage *request,
                       const ProtobufCMessageDescriptor *type,
                       ProtobufCMessage **response, struct errmsg *msg)
 {
-    size_t tries = MAX(admin->config.client->n_endpoints, BALANCED_MEMBERS_MAX);
     int err = admin_call(admin, method, request, type, response, msg);
 
-    for (size_t i = 1; i < tries && err == ERR_UNSUPPORTED; i++) {
+    for (size_t i = 1; i < tries_for_recent(admin) && err == ERR_UNSUPPORTED;
+         i++) {
         err = connect_configured_from(admin, i, msg);
         if (err == 0)
             err = admin_call(admin, method, request, type, response, msg);
+    }
+    return err;
+}
+
+int admin_call_recent_batch(struct admin *admin, struct client_batch batch,
+                            struct errmsg *msg)
+{
+    int err = admin_call_batch(admin, batch, msg);
+
+    for (size_t i = 1; i < tries_for_recent(admin) && err == ERR_UNSUPPORTED;
+         i++) {
+        err = connect_configured_from(admin, i, msg);
+        if (err == 0)
+            err = admin_call_batch(admin, batch, msg);
     }
     return err;
 }

@@ -10,6 +10,10 @@ struct admin {
     struct arena arena; /* holds the responses and the connections */
 };
 
+/* As client_call_batch, with the timeout and the arena of `admin`. */
+int admin_call_batch(struct admin *admin, struct client_batch batch,
+                     struct errmsg *msg);
+
 /* Makes a change. `repeated_err` is the error of a second execution, and counts as success. */
 int admin_change(struct admin *admin, const char *method,
                  const ProtobufCMessage *request, int repeated_err,
