@@ -152,7 +152,7 @@ int undo_batch_flush(struct undo_batch *batch, struct errmsg *msg)
         .cluster = batch->run->cluster,
         .changes = (struct undo_change *)(void *)batch->changes.data,
         .count = batch->changes.len / sizeof(struct undo_change)};
-    int err = 0;
+    int err = undo_check_leases(watch.cluster, watch.changes, watch.count, msg);
 
     while (err == 0 && watch.count > 0) {
         size_t n = count_for_txn(watch.changes, watch.count);

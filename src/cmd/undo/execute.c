@@ -5,8 +5,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define LEASE_CACHE_SLOTS 1021
-
 enum { TARGET, UNTIL, CURRENT, SOURCE_COUNT };
 
 struct merge {
@@ -15,32 +13,7 @@ struct merge {
     const struct undo_kv *heads[SOURCE_COUNT];
     struct undo_batch batch;
     bool passed_live_key; /* since the last UNDO_RESTORE */
-    struct known_lease {
-        int64_t id;
-        bool exists;
-    } leases[LEASE_CACHE_SLOTS];
 };
-
-static int check_lease(struct merge *merge, struct undo_change *change,
-                       struct errmsg *msg)
-{
-    int64_t id = change->kv.lease;
-    struct known_lease *known =
-        &merge->leases[(uint64_t)id % LEASE_CACHE_SLOTS];
-
-    if (known->id != id) {
-        int err =
-            undo_lease_exists(merge->run->cluster, id, &known->exists, msg);
-
-        if (err < 0)
-            return err_wrap(msg, err, "cannot check lease %" PRIx64,
-                            (uint64_t)id);
-        known->id = id;
-    }
-    if (!known->exists)
-        change->action = UNDO_LEASE_GONE;
-    return 0;
-}
 
 static int handle_key(struct merge *merge, struct bytes name,
                       const struct undo_key *key, struct errmsg *msg)
@@ -51,7 +24,6 @@ static int handle_key(struct merge *merge, struct bytes name,
         .kv.key = name,
         .guard_revision =
             key->current != NULL ? key->current->mod_revision : 0};
-    int err = 0;
 
     if (!run->is_unrelated && !undo_is_consistent(key, run->target_revision))
         return err_set(msg, ERR_CORRUPT,
@@ -68,13 +40,11 @@ static int handle_key(struct merge *merge, struct bytes name,
     }
     if (undo_writes(change.action) && key->target != NULL)
         change.kv = *key->target;
-    if (change.kv.lease != 0)
-        err = check_lease(merge, &change, msg);
     if (change.action == UNDO_RESTORE) {
         change.follows_live_key = merge->passed_live_key;
         merge->passed_live_key = false;
     }
-    return err < 0 ? err : undo_batch_add(&merge->batch, &change, msg);
+    return undo_batch_add(&merge->batch, &change, msg);
 }
 
 static const struct undo_kv *lowest_head(const struct merge *merge)

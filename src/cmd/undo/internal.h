@@ -13,7 +13,8 @@ struct undo_change {
     enum undo_action action;
     struct undo_kv kv;      /* to write; only the key if nothing is put */
     int64_t guard_revision; /* the key's current revision; 0: it is absent */
-    /* For UNDO_RESTORE: an existing key lies between the previous such change and this one. */
+    /* For a change that began as UNDO_RESTORE: an existing key lies between the previous such
+     * change and this one. */
     bool follows_live_key;
 };
 
@@ -44,8 +45,10 @@ int undo_send_range(const struct undo_cluster *cluster,
 int undo_send_txn(const struct undo_cluster *cluster,
                   struct undo_change *const *changes, size_t count,
                   int64_t *revision, struct errmsg *msg);
-int undo_lease_exists(const struct undo_cluster *cluster, int64_t lease,
-                      bool *exists, struct errmsg *msg);
+/* Gives UNDO_LEASE_GONE to each change whose lease does not exist. */
+int undo_check_leases(const struct undo_cluster *cluster,
+                      struct undo_change *changes, size_t count,
+                      struct errmsg *msg);
 
 static inline bool undo_writes(enum undo_action action)
 {

@@ -1,7 +1,5 @@
-/* Sends the Range, Txn and LeaseTimeToLive requests of undo. */
+/* Sends the Range and Txn requests of undo. */
 #include "internal.h"
-
-#include "rpc_lease.pb-c.h"
 
 static int send_request(const struct undo_cluster *cluster,
                         struct client_call call, ProtobufCMessage **response,
@@ -134,28 +132,6 @@ int undo_send_txn(const struct undo_cluster *cluster,
     if (err == 0)
         err = read_txn_response((Etcdserverpb__TxnResponse *)response, revision,
                                 msg);
-    arena_close(&arena);
-    return err;
-}
-
-int undo_lease_exists(const struct undo_cluster *cluster, int64_t lease,
-                      bool *exists, struct errmsg *msg)
-{
-    Etcdserverpb__LeaseTimeToLiveRequest request =
-        ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-    struct arena arena = {0};
-    const struct client_call call = {
-        .method = "/etcdserverpb.Lease/LeaseTimeToLive",
-        .request = &request.base,
-        .response_type = &etcdserverpb__lease_time_to_live_response__descriptor,
-        .arena = &arena};
-    ProtobufCMessage *response;
-    int err;
-
-    request.id = lease;
-    err = send_request(cluster, call, &response, msg);
-    if (err == 0)
-        *exists = ((Etcdserverpb__LeaseTimeToLiveResponse *)response)->ttl >= 0;
     arena_close(&arena);
     return err;
 }
