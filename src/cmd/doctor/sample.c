@@ -8,6 +8,7 @@
 #include <math.h>
 
 #define SAMPLE_KEYS 256
+#define SAMPLE_VALUES_MAX (2 * (int64_t)SAMPLE_KEYS)
 #define SAMPLE_PAGES_MAX 1024
 /* Before 3.7, etcd reads the values even for a keys_only request. A page
  * therefore lists only as many keys as take about this much of the database. */
@@ -25,38 +26,80 @@ struct sampler {
     bool more;
 };
 
-static int read_keys(struct sampler *s, Etcdserverpb__RangeRequest *request,
-                     struct arena *arena, Etcdserverpb__RangeResponse **out)
+static struct client_call range_call(const struct sampler *s,
+                                     struct arena *arena)
 {
-    const struct client_call call = {
+    return (struct client_call){
         .method = "/etcdserverpb.KV/Range",
-        .request = &request->base,
         .response_type = &etcdserverpb__range_response__descriptor,
         .timeout_ns = s->collector->connection->timeout_ns,
         .arena = arena};
+}
+
+static int read_keys(struct sampler *s, Etcdserverpb__RangeRequest *request,
+                     struct arena *arena, Etcdserverpb__RangeResponse **out)
+{
+    struct client_call call = range_call(s, arena);
     ProtobufCMessage *response = NULL;
     int err;
 
     request->serializable = true;
+    call.request = &request->base;
     err = client_call(s->probe->client, &call, &response, &s->probe->msg);
     *out = (Etcdserverpb__RangeResponse *)response;
     return err;
 }
 
-static int sample_key(struct sampler *s, ProtobufCBinaryData key)
+/* The keys of one page whose values are read. */
+struct value_batch {
+    struct doctor_sample *sample;
+    ProtobufCBinaryData keys[SAMPLE_VALUES_MAX];
+    Etcdserverpb__RangeRequest request;
+    struct arena arena; /* holds one response */
+};
+
+static const ProtobufCMessage *request_value(void *arg, size_t index)
 {
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    Etcdserverpb__RangeResponse *response;
-    struct arena arena = {0};
+    struct value_batch *values = arg;
+
+    values->request.key = values->keys[index];
+    return &values->request.base;
+}
+
+static int take_value(void *arg, size_t index, ProtobufCMessage *response,
+                      struct errmsg *msg)
+{
+    struct value_batch *values = arg;
+    const Etcdserverpb__RangeResponse *range =
+        (Etcdserverpb__RangeResponse *)response;
+
+    (void)msg;
+    if (range->n_kvs > 0)
+        doctor_add_to_sample(values->sample, values->keys[index].len +
+                                                 range->kvs[0]->value.len);
+    arena_reset(&values->arena);
+    return 0;
+}
+
+static int sample_values(struct sampler *s,
+                         const Etcdserverpb__RangeResponse *page)
+{
+    struct value_batch values = {.sample = &s->collector->cluster->sample,
+                                 .request = ETCDSERVERPB__RANGE_REQUEST__INIT};
+    struct client_batch batch = {.call = range_call(s, &values.arena),
+                                 .request = request_value,
+                                 .take = take_value,
+                                 .arg = &values};
     int err;
 
-    request.key = key;
-    s->taken++;
-    err = read_keys(s, &request, &arena, &response);
-    if (err == 0 && response->n_kvs > 0)
-        doctor_add_to_sample(&s->collector->cluster->sample,
-                             key.len + response->kvs[0]->value.len);
-    arena_close(&arena);
+    values.request.serializable = true;
+    for (size_t i = 0; i < page->n_kvs; i++)
+        if (s->listed++ % s->stride == 0 && s->taken < SAMPLE_VALUES_MAX) {
+            values.keys[batch.count++] = page->kvs[i]->key;
+            s->taken++;
+        }
+    err = client_call_batch(s->probe->client, &batch, &s->probe->msg);
+    arena_close(&values.arena);
     return err;
 }
 
@@ -87,9 +130,7 @@ static int sample_page(struct sampler *s, struct arena *arena)
         return err;
     if (s->listed == 0)
         plan_sample(s, page->count > 0 ? page->count : 1);
-    for (size_t i = 0; i < page->n_kvs && err == 0; i++)
-        if (s->listed++ % s->stride == 0 && s->taken < 2 * (int64_t)SAMPLE_KEYS)
-            err = sample_key(s, page->kvs[i]->key);
+    err = sample_values(s, page);
     s->from.len = 0;
     buf_append(&s->from, page->kvs[page->n_kvs - 1]->key.data,
                page->kvs[page->n_kvs - 1]->key.len);
