@@ -19,8 +19,11 @@ const cloudDiskBytes = 2 << 30
 
 // A diskKind describes each member's disk. The zero value is the machine's own disk.
 type diskKind struct {
-	writesPerSecond int // a file system of its own, on a device with this limit
+	isLoop          bool  // a file system of its own, on a device without a limit
+	writesPerSecond int   // a file system of its own, on a device with this limit
+	volumeBytes     int64 // a file system of its own, on a cloud volume of this size
 	syncDelay       time.Duration
+	firstOnly       bool // the other members use the machine's own disk
 }
 
 // attach prepares the member's directory. The result undoes that, once the member has exited.
@@ -30,7 +33,10 @@ func (k diskKind) attach(ctx context.Context, s *server) (detach func(), err err
 		s.prefix = []string{"strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync",
 			"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", k.syncDelay.Microseconds())}
 	}
-	if k.writesPerSecond == 0 {
+	if k.volumeBytes > 0 {
+		return mountVolume(ctx, s.dir, k.volumeBytes)
+	}
+	if !k.isLoop && k.writesPerSecond == 0 {
 		return func() {}, nil
 	}
 	if err := mountLoopDevice(ctx, s.dir); err != nil {
@@ -41,8 +47,13 @@ func (k diskKind) attach(ctx context.Context, s *server) (detach func(), err err
 		limit.remove()
 		_ = unix.Unmount(s.dir, unix.MNT_DETACH)
 	}
-	device, err := deviceOf(s.dir)
+	// The server log stays on the machine's disk, so that it does not count as written data.
+	err = os.Symlink(s.dir+".log", filepath.Join(s.dir, "log"))
+	var device string
 	if err == nil {
+		device, err = deviceOf(s.dir)
+	}
+	if err == nil && k.writesPerSecond > 0 {
 		limit, err = newWriteCgroup(filepath.Base(s.dir), device, k.writesPerSecond)
 	}
 	if err != nil {
@@ -59,13 +70,28 @@ func mountLoopDevice(ctx context.Context, dir string) error {
 	defer os.Remove(image)
 	err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, cloudDiskBytes))
 	if err == nil {
-		// Lazy initialization would write in the background during the measurement.
-		_, err = run(ctx, "mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
+		err = formatExt4(ctx, image)
 	}
 	if err == nil {
 		_, err = run(ctx, "mount", "-o", "loop", image, dir)
 	}
 	return err
+}
+
+func formatExt4(ctx context.Context, image string) error {
+	// Lazy initialization would write in the background during the measurement.
+	_, err := run(ctx, "mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
+	return err
+}
+
+// syncFileSystem makes everything durable in the file system that holds a directory.
+func syncFileSystem(dir string) error {
+	file, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return unix.Syncfs(int(file.Fd()))
 }
 
 // deviceOf returns the block device that holds a directory, as MAJOR:MINOR.

@@ -133,11 +133,13 @@ func (b *bench) once(ctx context.Context, w work, program string) (samples,
 		defer os.RemoveAll(dir)
 		all = append(all, &server{program: program, binary: binary, dir: dir,
 			name: fmt.Sprintf("m%d", i), more: w.flags, prefix: w.prefix, certs: certs, proxied: w.proxied, peerDelay: w.peerDelay})
-		detach, err := w.disk.attach(ctx, all[i])
-		if err != nil {
-			return nil, err
+		if i == 0 || !w.disk.firstOnly {
+			detach, err := w.disk.attach(ctx, all[i])
+			if err != nil {
+				return nil, err
+			}
+			defer detach()
 		}
-		defer detach()
 		if program != "etcd" {
 			all[i].more = slices.Concat(w.flags, w.choradFlags)
 		}
@@ -314,7 +316,7 @@ func write(path, name, report string) error {
 func main() {
 	b := &bench{notes: map[string]string{}, cells: map[string]string{},
 		fleetRuns: map[string][]fleetRun{}, began: time.Now()}
-	var only, document, parent, disturb, at string
+	var only, document, parent, disturb, at, volumeDir string
 	var short, alone, agentProcess bool
 	var failovers int
 	flag.StringVar(&b.root, "root", ".", "the repository")
@@ -332,6 +334,7 @@ func main() {
 	flag.StringVar(&disturb, "disturb", "", "only be this disturbance of tails")
 	flag.StringVar(&at, "at", "", "with -disturb: the server's address")
 	flag.BoolVar(&agentProcess, "agent-process", false, "only run agents for the fleet, as its child")
+	flag.StringVar(&volumeDir, "volume-server", "", "only serve a volume's image in this directory, as a child")
 	b.scale.flags()
 	b.fleet.flags()
 	b.overload.flags()
@@ -352,6 +355,13 @@ func main() {
 	if agentProcess {
 		if err := serveAgents(); err != nil {
 			fmt.Fprintln(os.Stderr, "error: agent process:", err)
+			os.Exit(1)
+		}
+		return
+	}
+	if volumeDir != "" {
+		if err := serveVolume(volumeDir); err != nil {
+			fmt.Fprintln(os.Stderr, "error: volume server:", err)
 			os.Exit(1)
 		}
 		return
