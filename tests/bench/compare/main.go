@@ -270,6 +270,10 @@ func (b *bench) report(all results, failures map[string]string) string {
 		fmt.Fprintf(&t, "\n%s", backupTable(b, all))
 	} else if strings.HasPrefix(b.section(), "cloud") {
 		fmt.Fprintf(&t, "\n%s", cloudTable(b, all))
+	} else if strings.HasPrefix(b.section(), "recovery") {
+		fmt.Fprintf(&t, "\n%s", recoveryTable(b, all))
+	} else if b.section() == "write-bytes" {
+		fmt.Fprintf(&t, "\n%s", valueTable(b, all))
 	} else {
 		fmt.Fprintf(&t, "\n%s", b.table(all, failures))
 	}

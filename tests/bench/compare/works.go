@@ -192,7 +192,9 @@ func works(b *bench) []work {
 	}, slices.Concat(clusterWorks(), loginWorks(), tailWorks(),
 		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube),
 		overloadWorks(b.overload), backupWorks(b.backup), mixedTLSWorks(),
-		degradedWorks(), cloudWorks(), waitingWorks(), fleetWorks(), []work{
+		degradedWorks(), cloudWorks(), waitingWorks(), fleetWorks(),
+		recoveryWorks(b.overload), distanceWorks(), []work{
+			writeBytesWork(),
 			apiServerWork(b.overload),
 			compactionWork(b.overload),
 			growthWork(b.overload),
