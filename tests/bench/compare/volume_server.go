@@ -92,7 +92,7 @@ func serveVolume(dir string) error {
 	root, forever := &fs.Inode{}, 24*time.Hour
 	server, err := fuse.NewServer(fs.NewNodeFS(root, &fs.Options{AttrTimeout: &forever, OnAdd: func(ctx context.Context) {
 		root.AddChild(volumeImageName, root.NewPersistentInode(ctx, &volumeImage{bytes: stat.Size}, fs.StableAttr{}), false)
-	}}), dir, &fuse.MountOptions{Name: "volume", DirectMountStrict: true, DisableXAttrs: true,
+	}}), dir, &fuse.MountOptions{Name: "volume", DirectMountStrict: true, DisableXAttrs: true, DisableSplice: true,
 		MaxWrite: 1 << 20, MaxBackground: 1024, ExtraCapabilities: fuse.CAP_ASYNC_DIO})
 	if err != nil {
 		return err
