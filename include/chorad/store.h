@@ -278,6 +278,10 @@ int store_scan_once(struct store_reader *reader, enum store_bucket bucket,
 int store_load(struct store *store, enum store_bucket bucket,
                store_visit_cb visit, void *arg);
 
+/* Reads the consistent index of the store in `dir`, without verifying the pages of its keys.
+ * Like store_open, it creates a missing store, and has the same errors. */
+int store_peek_index(const char *dir, uint64_t *index, struct errmsg *msg);
+
 /* Sets the callback for a record that fails its CRC. It runs on the reading thread; the
  * node uses it to log and report the damage. */
 void store_on_corrupt(struct store *store,
@@ -382,6 +386,9 @@ int store_replace(struct store *store, struct store *with, struct errmsg *msg);
  * flushing. Open reads finish on the old file. `with` then owns the old file, and a
  * worker must close it. */
 void store_replaced(struct store *store, struct store *with);
+/* Only the durable rename of step 1, for stores that are not open. */
+int store_move_file(const char *from_dir, const char *to_dir,
+                    struct errmsg *msg);
 
 /* ---- size, defragmentation and hash ---- */
 

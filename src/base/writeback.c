@@ -71,13 +71,16 @@ static int take_pipelined_step(struct writeback *writeback, int fd,
                                uint64_t length, struct errmsg *msg)
 {
     uint64_t awaited = writeback->started - writeback->finished;
-    int err = sync_up_to(fd, 0, SYNC_FILE_RANGE_WRITE, msg);
     uint64_t began_ns = clock_mono_ns();
+    int err = sync_up_to(fd, 0, SYNC_FILE_RANGE_WRITE, msg);
+    uint64_t started_ns = clock_mono_ns();
 
     if (err == 0)
         err = finish_started(writeback, fd, msg);
+    /* If the kernel limits the disk's queue, the wait is in the first call. */
     if (awaited > 0)
-        resize_batch(writeback, awaited, clock_mono_ns() - began_ns);
+        resize_batch(writeback, awaited,
+                     MAX(started_ns - began_ns, clock_mono_ns() - started_ns));
     writeback->pipelined--;
     writeback->started = length;
     return err;
@@ -99,4 +102,9 @@ int writeback_advance(struct writeback *writeback, int fd, uint64_t length,
         (void)posix_fadvise(fd, 0, (off_t)writeback->finished,
                             POSIX_FADV_DONTNEED);
     return err;
+}
+
+int writeback_check(int fd, struct errmsg *msg)
+{
+    return sync_up_to(fd, 0, SYNC_FILE_RANGE_WAIT_BEFORE, msg);
 }

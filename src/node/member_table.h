@@ -65,9 +65,4 @@ int member_table_receive(const char *dir, const struct raft_snapshot *snapshot,
 int member_table_check(struct cluster *cluster, const struct wal_contents *log,
                        uint64_t index, struct errmsg *msg);
 
-/* Durably writes a .snap file with the table, from which a startup after a crash reads it
- * again. */
-int member_table_write_snap(const char *path, struct wal_position snapshot,
-                            const struct cluster *cluster, struct errmsg *msg);
-
 #endif

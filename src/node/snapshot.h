@@ -81,11 +81,30 @@ void snapshotter_forget_sends(struct snapshotter *snapshotter);
 /* Lets Raft request the snapshots again whose pause has ended. Call it on every tick. */
 void snapshotter_resume_sends(struct snapshotter *snapshotter, uint64_t now_ns);
 
-/* ---- install.c ---- */
+/* ---- received.c ---- */
+
+struct snapshot_build;
+struct snapshot_info;
+
+/* Returns whether the image of this SNAP message should not be written to the disk. */
+bool snapshotter_keeps_cached(const struct node_config *config,
+                              const struct raft_message *message);
+/* As snapshot_build, for a received image, which it opens by its name. */
+int snapshotter_build_received(struct snapshot_build build,
+                               struct snapshot_info *info, struct errmsg *msg);
+
+/* ---- new_store.c ---- */
 
 /* Returns the directory in which the replacement for the store in `kv_dir` is
  * built. The caller frees it. */
 char *snapshotter_install_dir(const char *kv_dir);
+/* Finishes an interrupted installation whose record is in the WAL, and removes that directory.
+ * Call it at startup, before the store is opened. ERR_BUSY if a member runs on the store. */
+int snapshotter_settle_install(const char *kv_dir, const char *wal_dir,
+                               struct errmsg *msg);
+
+/* ---- install.c ---- */
+
 /* Handles a received SNAP message: validates the image at `path`, then passes the
  * message to Raft. Takes ownership of the file, and responds to `request`. */
 void snapshotter_take(struct snapshotter *snapshotter,

@@ -41,4 +41,8 @@ struct writeback {
 int writeback_advance(struct writeback *writeback, int fd, uint64_t length,
                       struct errmsg *msg);
 
+/* Returns an error of the kernel's own writeback that no call has reported yet, and starts no
+ * writes. After such an error, reads of a file that was never synced may have returned zeros. */
+int writeback_check(int fd, struct errmsg *msg);
+
 #endif

@@ -37,6 +37,7 @@ struct download {
     uint64_t started_ns;
     uint64_t bytes;
     uint64_t needed_bytes; /* of free disk space; set before the first job */
+    bool stays_cached;     /* likewise */
 
     struct buf filling;
     bool holding;
@@ -45,13 +46,13 @@ struct download {
     /* While a job runs, its thread owns `writing` and the fields after it. */
     struct net_work work;
     bool working;
-    bool syncing;
+    bool is_last_job;
     struct buf writing;
     int fd;
     uint64_t written;
     struct writeback writeback;
     char *tmp;  /* the incomplete file, or NULL */
-    char *path; /* the complete, synced file, or NULL */
+    char *path; /* the complete file, or NULL */
     int err;
     struct errmsg msg;
     uint64_t sync_ns;
@@ -98,21 +99,24 @@ static int write_collected(struct download *d)
         err = file_write_all(d->fd, d->writing.data + at, len, &d->msg);
         at += len;
         d->written += len;
-        if (err == 0)
+        if (err == 0 && !d->stays_cached)
             err = writeback_advance(&d->writeback, d->fd, d->written, &d->msg);
     }
     return err;
 }
 
-static int make_durable(struct download *d)
+static int complete_file(struct download *d)
 {
     uint64_t before = clock_mono_ns();
+    int fd = d->fd;
 
-    /* The node may record this snapshot in the WAL. A restart then needs the
-     * image, so it must be durable first. */
-    if (fdatasync(d->fd) != 0)
+    if (!d->stays_cached && fdatasync(fd) != 0)
         return err_errno(&d->msg, errno, "fsync %s", d->tmp);
     d->sync_ns = clock_mono_ns() - before;
+    d->fd = -1;
+    /* NFS writes the file now, and reports an error only once. */
+    if (close(fd) != 0)
+        return err_errno(&d->msg, errno, "close %s", d->tmp);
     d->path = d->tmp;
     d->tmp = NULL;
     return 0;
@@ -138,11 +142,9 @@ static void on_work(struct net_work *work)
         err = open_tmp(d);
     if (err == 0)
         err = write_collected(d);
-    if (err == 0 && d->syncing)
-        err = make_durable(d);
-    /* After a successful sync, `tmp` is NULL, so remove_tmp only closes the fd.
-     * After an error, it also removes the file. */
-    if (err < 0 || d->syncing)
+    if (err == 0 && d->is_last_job)
+        err = complete_file(d);
+    if (err < 0)
         remove_tmp(d);
     d->err = err;
 }
@@ -246,7 +248,7 @@ static void on_worked(struct net_work *work)
         discard_download(d);
         return;
     }
-    if (d->err < 0 || d->syncing) {
+    if (d->err < 0 || d->is_last_job) {
         finish_download(d);
         return;
     }
@@ -265,7 +267,7 @@ static void write_more(struct download *d)
     empty.len = 0;
     d->writing = d->filling;
     d->filling = empty;
-    d->syncing = d->whole;
+    d->is_last_job = d->whole;
     queue_job(d, on_work);
     if (d->holding) {
         d->holding = false;
@@ -321,6 +323,8 @@ static unsigned check_message(struct download *d, const char **text)
     }
     if (peers->config.snapshot_space != NULL)
         d->needed_bytes = peers->config.snapshot_space(peers->config.arg, m);
+    d->stays_cached = peers->config.snapshot_stays_cached != NULL &&
+                      peers->config.snapshot_stays_cached(peers->config.arg, m);
     log_info("receiving database snapshot",
              LOG_HEX("remote-snapshot-sender-id", m->from),
              LOG_U64("incoming-snapshot-index", index));

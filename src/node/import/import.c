@@ -22,22 +22,6 @@ struct import {
 
 /* ---- reading the existing state ---- */
 
-/* Reads the store's last applied index. The pages with its keys are verified
- * later, when the member opens it. */
-static int store_index(const char *dir, uint64_t *index, struct errmsg *msg)
-{
-    struct store_config config = {.dir = dir, .check_later = 1};
-    struct store *store;
-    uint64_t term;
-    int err = store_open(&config, &store, msg);
-
-    if (err < 0)
-        return err;
-    store_consistent_index(store, index, &term);
-    store_close(store);
-    return 0;
-}
-
 static int read_log(struct import *t, struct errmsg *msg)
 {
     bool exists;
@@ -172,7 +156,7 @@ static int import_if_store_is_behind(struct import *t, struct errmsg *msg)
     struct import_config config = *t->config;
     uint64_t index;
     bool is_own_newer;
-    int err = store_index(t->kv.text, &index, msg);
+    int err = store_peek_index(t->kv.text, &index, msg);
 
     if (err < 0)
         return err;

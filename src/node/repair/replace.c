@@ -131,13 +131,8 @@ static int build_replacement(struct replacement *r, const char *path,
 {
     struct snapshot_build build = {.file = {.name = path}, .dir = r->built};
     uint64_t wal_start = r->target->log.snapshot.index;
-    int err;
+    int err = snapshotter_build_received(build, &r->info, msg);
 
-    build.file.fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (build.file.fd < 0)
-        return err_errno(msg, errno, "%s", path);
-    err = snapshot_build(&build, &r->info, msg);
-    (void)close(build.file.fd);
     if (err == 0 &&
         (r->info.term == 0 || !repair_reaches_wal(r->info.index, wal_start)))
         return err_set(msg, ERR_INVALID,

@@ -5,19 +5,17 @@
  *   worker  Builds a second store from the image, gives it the sender's member
  *           table, and loads its state. If that fails, the sender gets an error
  *           and nothing has changed.
- *   worker  Writes that table to member/snap/<term>-<index>.snap, and renames the
- *           image to member/snap/<index>.snap.db.
- *   loop    Passes the message to Raft, and drops the image if Raft ignores it.
+ *   worker  Marks the new store as complete.
+ *   loop    Passes the message to Raft, and drops the new store if Raft ignores it.
  *   loop    Submits the snapshot record to the WAL. A restart then needs
- *           both files.
+ *           the new store.
  *   worker  Renames the new store's file over the current one.
  *   loop    Switches readers and watchers to the new state.
- *   worker  Closes the old state and removes both files.
+ *   worker  Closes the old state and removes the image.
  *
  * From the record until the end of the installation, Raft holds back committed
- * entries, so nothing is applied. After a crash in between, startup finds either
- * the new store, or the record and the image, which it imports. Only one
- * installation runs at a time, because all use the same directory. */
+ * entries, so nothing is applied. After a crash in between, startup makes the
+ * rename (new_store.c). Only one installation runs at a time, because all use the same directory. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -25,16 +23,11 @@
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
-#include "chorad/data_dir.h"
 #include "chorad/snapshot.h"
 #include "node/member_table.h"
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 /* A sender may create the image after the SNAP message, so the image's last
  * index may be higher than the message's. This is the largest accepted
@@ -47,12 +40,10 @@ struct install {
     struct raft_message message;
     struct raft_snapshot *snapshot;
     struct node_work work;
-    char *received; /* the image's temporary path; NULL after the rename */
-    char *image;    /* the image's final path */
-    char *table;    /* the path of the .snap file */
+    char *received; /* the image's path */
     char *dir;
-    bool wanted; /* Raft has accepted it, so a restart may need the image */
-    bool done;   /* the store is replaced; the image is no longer needed */
+    bool wanted; /* Raft has accepted it, so a restart may need `dir` */
+    bool done;   /* the store is replaced */
     uint64_t began_ns;
     int err;
     struct errmsg msg;
@@ -60,12 +51,6 @@ struct install {
     struct snapshot_info info;
     struct domain made; /* built from the image; the old state after the swap */
 };
-
-static struct wal_position install_position(const struct install *in)
-{
-    return (struct wal_position){.index = in->snapshot->index,
-                                 .term = in->snapshot->term};
-}
 
 /* ---- on a worker: building and replacing the store ---- */
 
@@ -85,13 +70,8 @@ static int build_from_image(struct install *in)
                                    .dir = in->dir,
                                    .progress = on_build_progress,
                                    .arg = in};
-    int err;
+    int err = snapshotter_build_received(build, &in->info, &in->msg);
 
-    build.file.fd = open(in->received, O_RDONLY | O_CLOEXEC);
-    if (build.file.fd < 0)
-        return err_errno(&in->msg, errno, "%s", in->received);
-    err = snapshot_build(&build, &in->info, &in->msg);
-    (void)close(build.file.fd);
     /* An image may be ahead of its message, because apply skips the entries
      * that it already includes. An image that ends too early would leave a gap
      * that no entry fills. */
@@ -117,20 +97,6 @@ static int check_self_in_image(struct install *in)
                    "the snapshot does not list this member");
 }
 
-static int place_image(struct install *in)
-{
-    int err = member_table_write_snap(in->table, install_position(in),
-                                      in->made.cluster, &in->msg);
-
-    if (err < 0)
-        return err;
-    if (rename(in->received, in->image) != 0)
-        return err_errno(&in->msg, errno, "rename %s", in->received);
-    free(in->received);
-    in->received = NULL;
-    return file_sync_dir(in->snapshotter->dir, &in->msg);
-}
-
 static void prepare_install(struct node_work *work)
 {
     struct install *in = container_of(work, struct install, work);
@@ -144,7 +110,8 @@ static void prepare_install(struct node_work *work)
     if (in->err == 0)
         in->err = check_self_in_image(in);
     if (in->err == 0)
-        in->err = place_image(in);
+        in->err =
+            snapshotter_mark_built(in->dir, in->snapshot->index, &in->msg);
 }
 
 static void replace_store(struct node_work *work)
@@ -157,24 +124,17 @@ static void replace_store(struct node_work *work)
 
 /* ---- cleanup ---- */
 
-static int remove_received_files(struct install *in, struct errmsg *msg)
-{
-    const char *image = in->received != NULL ? in->received : in->image;
-    int err = file_remove_slowly(
-        image, engine_cancel_flag(in->snapshotter->engine), msg);
-
-    return err < 0 || in->table == NULL ? err
-                                        : file_remove_tree(in->table, msg);
-}
-
 static void close_install(struct node_work *work)
 {
     struct install *in = container_of(work, struct install, work);
+    bool removes_dir = in->dir != NULL && (!in->wanted || in->done);
     struct errmsg msg;
 
     domain_close(&in->made);
-    if ((in->dir != NULL && file_remove_tree(in->dir, &msg) < 0) ||
-        ((!in->wanted || in->done) && remove_received_files(in, &msg) < 0))
+    if ((removes_dir && file_remove_tree(in->dir, &msg) < 0) ||
+        file_remove_slowly(in->received,
+                           engine_cancel_flag(in->snapshotter->engine),
+                           &msg) < 0)
         log_warn("failed to remove the temporary files of a snapshot",
                  LOG_STR("error", msg.text));
 }
@@ -184,8 +144,6 @@ static void free_install(struct install *in)
     raft_message_close(&in->message);
     raft_snapshot_unref(in->snapshot);
     free(in->received);
-    free(in->image);
-    free(in->table);
     free(in->dir);
     free(in);
 }
@@ -293,9 +251,6 @@ static void start_install(struct snapshotter *snapshotter,
     in->message = raft_message_copy(message);
     in->snapshot = raft_snapshot_ref(message->snapshot);
     in->received = mem_strdup(path);
-    in->image = mem_printf("%s/%016" PRIx64 ".snap.db", snapshotter->dir,
-                           in->snapshot->index);
-    in->table = etcd_files_snap_path(snapshotter->dir, install_position(in));
     in->dir = snapshotter_install_dir(snapshotter->domain->dir);
     in->began_ns = clock_mono_ns();
     in->work.queue = NODE_QUEUE_INSTALL;
@@ -384,11 +339,6 @@ static void store_is_replaced(struct node_work *work)
     in->done = in->err == 0;
     engine_installed(engine, in->err < 0);
     clean_up_install(in);
-}
-
-char *snapshotter_install_dir(const char *kv_dir)
-{
-    return mem_strdup(data_store_beside(kv_dir, ".new").text);
 }
 
 void snapshotter_install(struct snapshotter *snapshotter,

@@ -25,24 +25,6 @@ static int note_damage(struct boot *boot, enum startup_fact fact, int err,
 
 /* ---- the store ---- */
 
-/* Takes the store's lock first, because a running member may still be building
- * the unfinished store. */
-static int remove_unfinished_install(const char *kv_dir, struct errmsg *msg)
-{
-    char *unfinished = snapshotter_install_dir(kv_dir);
-    int lock = -1;
-    int err = 0;
-
-    if (file_exists(unfinished) && file_exists(kv_dir))
-        err = store_lock(kv_dir, &lock, msg);
-    if (err == 0)
-        err = file_remove_tree(unfinished, msg);
-    if (lock >= 0)
-        (void)close(lock);
-    free(unfinished);
-    return err;
-}
-
 static int open_member_domain(struct domain *domain, const char *kv_dir,
                               struct errmsg *msg)
 {
@@ -97,7 +79,7 @@ static int drop_store_copy(const struct boot *boot, const char *kv_dir,
 }
 
 /* Opens the store. Before that, it imports a database that etcd has left, or
- * that a leader sent before a crash. */
+ * installs one that a leader sent before a crash. */
 static int inspect_store(struct boot *boot, const char *kv_dir,
                          struct errmsg *msg)
 {
@@ -107,7 +89,7 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
                                          .version = CHORAD_VERSION,
                                          .quota_bytes =
                                              startup->domain->quota_bytes};
-    int err = remove_unfinished_install(kv_dir, msg);
+    int err = snapshotter_settle_install(kv_dir, startup->wal_dir, msg);
 
     if (err == 0)
         err = repair_undo_rename(startup->config, msg);

@@ -148,21 +148,14 @@ static bool cut_to_data_dir(char *path)
 static bool is_store_newer(const char *data_dir, const char *path)
 {
     struct data_path kv = data_path(data_dir, DATA_STORE);
-    struct store_config config = {.dir = kv.text, .check_later = 1};
     struct snapshot_info info;
-    struct store *store;
     struct stat st;
     uint64_t index;
-    uint64_t term;
 
     if (stat(data_path(data_dir, DATA_STORE_FILE).text, &st) != 0 ||
         st.st_size == 0 || !etcd_file_read(path, &info, NULL))
         return false;
-    if (store_open(&config, &store, NULL) < 0)
-        return true;
-    store_consistent_index(store, &index, &term);
-    store_close(store);
-    return index > info.index;
+    return store_peek_index(kv.text, &index, NULL) < 0 || index > info.index;
 }
 
 /* After a rollback, the abandoned store can have the higher index. */

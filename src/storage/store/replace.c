@@ -7,31 +7,31 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static char *file_of(const struct store *store, const char *suffix)
+static char *file_of(const char *dir, const char *suffix)
 {
-    return mem_printf("%s/" STORE_FILE "%s", store->dir, suffix);
+    return mem_printf("%s/" STORE_FILE "%s", dir, suffix);
 }
 
-static int move_file(struct store *store, struct store *with,
-                     struct errmsg *msg)
+int store_move_file(const char *from_dir, const char *to_dir,
+                    struct errmsg *msg)
 {
-    char *from = file_of(with, "");
-    char *to = file_of(store, "");
+    char *from = file_of(from_dir, "");
+    char *to = file_of(to_dir, "");
     int err = 0;
 
     if (rename(from, to) != 0)
         err = err_errno(msg, errno, "rename %s", from);
     free(from);
     free(to);
-    return err == 0 ? file_sync_dir(store->dir, msg) : err;
+    return err == 0 ? file_sync_dir(to_dir, msg) : err;
 }
 
 /* Renames LMDB's lock file, for other processes that open the store's file with
  * LMDB. A failure is ignored, because this process already has it open. */
 static void move_lock(const struct store *store, const struct store *with)
 {
-    char *from = file_of(with, STORE_LOCK_SUFFIX);
-    char *to = file_of(store, STORE_LOCK_SUFFIX);
+    char *from = file_of(with->dir, STORE_LOCK_SUFFIX);
+    char *to = file_of(store->dir, STORE_LOCK_SUFFIX);
 
     (void)rename(from, to);
     free(from);
@@ -64,7 +64,7 @@ int store_replace(struct store *store, struct store *with, struct errmsg *msg)
     store_stop_check(store);
     store_cancel_jobs(store);
     atomic_fetch_add(&store->generation, 1);
-    err = move_file(store, with, msg);
+    err = store_move_file(with->dir, store->dir, msg);
     if (err == 0) {
         /* The flush thread stays parked until store_replaced. It would
          * otherwise write to the old file, which a restart no longer finds. */

@@ -3,7 +3,11 @@
  * voters, and 3 is a learner. */
 #include "node/member_table/internal.h"
 
+#include "chorad/base/crc32c.h"
+#include "chorad/base/file.h"
+#include "chorad/base/pb.h"
 #include "chorad/data_dir.h"
+#include "chorad/raftpb.h"
 #include "test_store.h"
 
 #define SNAPSHOT_INDEX 10
@@ -278,6 +282,23 @@ static struct wal_contents make_log(const char *conf, const char *learners)
     return log;
 }
 
+/* Writes etcd's envelope: a CRC in field 1, and the snapshot in field 2. */
+static void write_envelope(const char *path,
+                           const struct raft_snapshot *snapshot)
+{
+    uint8_t data[4096];
+    uint8_t file[sizeof(data) + 16];
+    struct bytes encoded = bytes_of(data, raftpb_snapshot_size(snapshot));
+    uint8_t *end;
+
+    assert_true(encoded.len <= sizeof(data));
+    (void)raftpb_snapshot_put(data, snapshot);
+    end = pb_put_bytes(pb_put_u64(file, 1, crc32c(0, data, encoded.len)), 2,
+                       encoded);
+    assert_int_equal(
+        file_write_atomic(path, file, (size_t)(end - file), 0600, NULL), 0);
+}
+
 static void write_snap_file(const struct table_test *t, const char *seats,
                             const char *version)
 {
@@ -285,9 +306,12 @@ static void write_snap_file(const struct table_test *t, const char *seats,
     char *path =
         etcd_files_snap_path(data_path(t->root, DATA_SNAP).text, position);
     struct cluster *v2 = cluster_new();
+    struct raft_snapshot *snapshot;
 
     fill_table(v2, seats, "v", version);
-    assert_int_equal(member_table_write_snap(path, position, v2, NULL), 0);
+    snapshot = cluster_snapshot(v2, SNAPSHOT_INDEX, SNAPSHOT_TERM);
+    write_envelope(path, snapshot);
+    raft_snapshot_unref(snapshot);
     cluster_close(v2);
     free(path);
 }

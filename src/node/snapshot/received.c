@@ -1,0 +1,48 @@
+/* Decides where a received image waits, and builds a store from it.
+ *
+ * Only the new store must be durable, and the image is removed once that is built. An image
+ * that stays in the page cache therefore halves the bytes that the disk must write. */
+#include "internal.h"
+
+#include "chorad/base/writeback.h"
+#include "chorad/snapshot.h"
+#include "node/health/report.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+/* By default, Linux writes dirty pages back once they take a tenth of the available memory or
+ * are 30 seconds old. It does so in one burst, which delays the WAL syncs of other members
+ * on the same disk. An image that might reach either limit is written back in steps instead. */
+#define CACHED_MEMORY_SHARE 16
+#define CACHED_MAX_BYTES ((uint64_t)512 << 20)
+
+/* etcd and chorad before 0.3.0 do not announce the size. */
+bool snapshotter_keeps_cached(const struct node_config *config,
+                              const struct raft_message *message)
+{
+    uint64_t bytes = health_report_decode(message).image_bytes;
+
+    return bytes > 0 && bytes <= CACHED_MAX_BYTES &&
+           bytes <= config->memory_bytes / CACHED_MEMORY_SHARE;
+}
+
+int snapshotter_build_received(struct snapshot_build build,
+                               struct snapshot_info *info, struct errmsg *msg)
+{
+    int err;
+
+    build.file.fd = open(build.file.name, O_RDONLY | O_CLOEXEC);
+    if (build.file.fd < 0)
+        return err_errno(msg, errno, "%s", build.file.name);
+    err = snapshot_build(&build, info, msg);
+    /* An image has no checksums, so lost pages within a value would go unnoticed. */
+    if (err == 0 || err == ERR_CORRUPT) {
+        int write_err = writeback_check(build.file.fd, msg);
+
+        if (write_err < 0)
+            err = err_wrap(msg, write_err, "%s", build.file.name);
+    }
+    (void)close(build.file.fd);
+    return err;
+}
