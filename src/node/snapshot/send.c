@@ -63,7 +63,7 @@ struct snapshot_send {
 /* The image is produced page by page, but written in pieces, because each write can
  * cost an event-loop iteration on this member and on the recipient. */
 #define PIECE_BYTES ((size_t)128 << 10)
-/* The thread has a low priority, so it may wait long for a CPU whenever the pipe was
+/* On a busy machine, the thread may wait long for a CPU whenever the pipe was
  * full. This is the largest capacity that Linux grants by default. */
 #define PIPE_BYTES (1 << 20)
 #define PIPE_POLL_MS 100
@@ -195,7 +195,10 @@ static int send_thread(struct engine_thread *thread, struct errmsg *msg)
     struct snapshot_send *s =
         container_of(thread, struct snapshot_send, thread);
 
-    pacing_mark_background();
+    /* The cluster lacks a member until the image has arrived. A low priority would also
+     * yield to other programs, so it is used only if there are writes to protect. */
+    if (pacing_wal_is_busy(clock_mono_ns()))
+        pacing_mark_background();
     if (pipe2(s->pipe, O_CLOEXEC | O_NONBLOCK) != 0)
         return err_errno(msg, errno, "create a pipe");
     /* A pipe that keeps its default capacity is only slower. */
