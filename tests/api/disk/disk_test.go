@@ -1,4 +1,4 @@
-// Package disk counts how often members and commands commit to the disk and wait for it.
+// Package disk tests how members and commands write to the disk, and how often they wait for it.
 package disk
 
 import (
@@ -18,13 +18,19 @@ func slowWriteback(trace string) []string {
 		"-e", "trace=sync_file_range", "-e", "inject=sync_file_range:delay_exit=50000"}
 }
 
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	harness.Must(t, err)
+	return string(text)
+}
+
 // requireFewWaits allows for a stall during a measurement of the disk. One wait for every 256 KiB would make about 100.
 func requireFewWaits(t *testing.T, trace, file string) {
 	t.Helper()
-	text, err := os.ReadFile(trace)
-	harness.Must(t, err)
+	text := readFile(t, trace)
 	waits := 0
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(text) {
 		if strings.Contains(line, file) && strings.Contains(line, "WAIT_") {
 			waits++
 		}
@@ -38,17 +44,13 @@ func TestBulkWritesRarelyWait(t *testing.T) {
 	t.Parallel()
 	dir := harness.TempDir(t)
 	trace, image := filepath.Join(dir, "trace"), filepath.Join(dir, "snapshot.db")
-	cluster := harness.StartCluster(t, harness.Options{Wrap: slowWriteback(trace),
-		Args: []string{"--snapshot-count=10", "--snapshot-catchup-entries=1"}}, "")
-	first := cluster.Members[0]
-	client := harness.NewClient(t, first)
-	harness.PutKeys(t, client, "large", 220, 100_000)
-
-	joiner := cluster.Join("")
-	_, err := client.MemberAddAsLearner(harness.Context(t), []string{joiner.PeerURL})
-	harness.Must(t, err)
+	first, joiner := needSnapshot(t, harness.Options{Wrap: slowWriteback(trace)}, 220)
 	harness.Must(t, joiner.Run())
-	requireFewWaits(t, trace, "/snap/tmp")
+	for line := range strings.Lines(readFile(t, trace)) {
+		if strings.Contains(line, "/snap/tmp") && strings.Contains(line, "RANGE_WRITE") {
+			t.Fatalf("a small image was written to the disk: %s", line)
+		}
+	}
 	requireFewWaits(t, trace, "/kv.new/")
 
 	first.Etcdctl("snapshot", "save", image).Expect(t, 0, "")
@@ -64,9 +66,8 @@ func TestNewWALIsFilledByFewWrites(t *testing.T) {
 	trace := filepath.Join(harness.TempDir(t), "trace")
 	harness.Start(t, harness.Options{Wrap: []string{"strace", "-D", "-f", "-y", "-qq", "--seccomp-bpf", "-o", trace,
 		"-e", "signal=none", "-e", "trace=pwrite64"}})
-	text, err := os.ReadFile(trace)
-	harness.Must(t, err)
-	if writes := strings.Count(string(text), "/0.tmp>"); writes == 0 || writes > 8 {
+	text := readFile(t, trace)
+	if writes := strings.Count(text, "/0.tmp>"); writes == 0 || writes > 8 {
 		t.Errorf("the first segment took %d writes, want 1 to 8:\n%s", writes, text)
 	}
 }
