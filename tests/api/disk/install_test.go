@@ -67,8 +67,8 @@ func requireData(t *testing.T, s *harness.Server, snapshots int) {
 func TestStartupFinishesARecordedSnapshot(t *testing.T) {
 	t.Parallel()
 	_, joiner := needSnapshot(t, harness.Options{}, 60)
-	// The first rename creates the member's empty store.
-	losePower(t, joiner, "/kv/data.mdb", "2")
+	// The first two renames create the empty store and its lock file.
+	losePower(t, joiner, "/kv/data.mdb", "3")
 	losePower(t, joiner, "/kv/data.mdb", "1")
 	requireData(t, joiner, 1)
 	if count := strings.Count(joiner.Log(), finishing); count != 2 {
