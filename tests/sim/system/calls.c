@@ -617,8 +617,12 @@ SIM_WRAP(int, mkdir, const char *path, mode_t mode)
 
 SIM_WRAP(int, rename, const char *from, const char *to)
 {
-    int errnum = disk_rename(from, to);
+    int errnum;
 
+    /* The WAL already names the snapshot whose store is about to be renamed. */
+    if (strstr(from, "/kv.new/data.mdb") != NULL && strstr(to, "/kv/") != NULL)
+        nemesis_step();
+    errnum = disk_rename(from, to);
     if (errnum != 0)
         return fail(errnum);
     /* Directories are renamed rarely, and in sequences that a crash can interrupt. */
