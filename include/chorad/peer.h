@@ -95,9 +95,12 @@ struct peers_config {
      * 5000. */
     uint64_t read_timeout_ms;
     uint64_t write_timeout_ms;
-    /* Directory for received images. They are named tmp*, and peers_open removes
-     * leftover ones. */
+    /* Directory for received images. They are named tmp* and are not synced, so a
+     * reader must call writeback_check. peers_open removes leftover ones. */
     const char *snap_dir;
+    /* This much of an image is left in the page cache. The rest is written back while it
+     * arrives. */
+    uint64_t cached_image_bytes;
     /* Terminated by a NULL path. Must outlive the transport. */
     const struct peers_route *routes;
 
@@ -114,10 +117,6 @@ struct peers_config {
     /* Returns the free disk space that this snapshot needs, or 0 if it is unknown. With
      * less, the transfer fails before the image is written. Optional. */
     uint64_t (*snapshot_space)(void *arg, const struct raft_message *message);
-    /* Returns whether the image is left in the page cache. Otherwise it is written back
-     * while it arrives, and synced before snapshot_received. Optional. */
-    bool (*snapshot_stays_cached)(void *arg,
-                                  const struct raft_message *message);
     /* The number of bytes of that image that have arrived so far. Optional. */
     void (*snapshot_progress)(void *arg, uint64_t bytes);
     /* Delivers a SNAP message. The callee takes over the image file at `path`. It

@@ -32,11 +32,13 @@ static void resize_batch(struct writeback *writeback, uint64_t awaited,
     writeback->batch = MIN(MAX(batch, WRITEBACK_BATCH_MIN), BATCH_MAX);
 }
 
-/* Applies `flags` to the file up to `end`, where 0 means all of it. */
-static int sync_up_to(int fd, uint64_t end, unsigned flags, struct errmsg *msg)
+/* A `len` of 0 means to the end of the file. */
+static int sync_range(int fd, uint64_t offset, uint64_t len, unsigned flags,
+                      struct errmsg *msg)
 {
     /* Some sandboxes lack this call. The final sync then writes everything. */
-    if (sync_file_range(fd, 0, (off_t)end, flags) != 0 && errno != ENOSYS)
+    if (sync_file_range(fd, (off_t)offset, (off_t)len, flags) != 0 &&
+        errno != ENOSYS)
         return err_errno(msg, errno, "write");
     return 0;
 }
@@ -47,7 +49,8 @@ static int finish_started(struct writeback *writeback, int fd,
     if (writeback->finished == writeback->started)
         return 0;
     writeback->finished = writeback->started;
-    return sync_up_to(fd, writeback->started, SYNC_FILE_RANGE_WAIT_BEFORE, msg);
+    return sync_range(fd, writeback->skipped, writeback->started,
+                      SYNC_FILE_RANGE_WAIT_BEFORE, msg);
 }
 
 static int take_serial_step(struct writeback *writeback, int fd,
@@ -57,8 +60,9 @@ static int take_serial_step(struct writeback *writeback, int fd,
     uint64_t began_ns = clock_mono_ns();
 
     if (err == 0)
-        err = sync_up_to(
-            fd, 0, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER, msg);
+        err =
+            sync_range(fd, writeback->skipped, 0,
+                       SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER, msg);
     writeback->serial_ns = clock_mono_ns() - began_ns;
     writeback->batch = MAX(writeback->batch, 2 * WRITEBACK_BATCH_MIN);
     writeback->pipelined = PIPELINED_MAX;
@@ -72,7 +76,7 @@ static int take_pipelined_step(struct writeback *writeback, int fd,
 {
     uint64_t awaited = writeback->started - writeback->finished;
     uint64_t began_ns = clock_mono_ns();
-    int err = sync_up_to(fd, 0, SYNC_FILE_RANGE_WRITE, msg);
+    int err = sync_range(fd, writeback->skipped, 0, SYNC_FILE_RANGE_WRITE, msg);
     uint64_t started_ns = clock_mono_ns();
 
     if (err == 0)
@@ -93,18 +97,19 @@ int writeback_advance(struct writeback *writeback, int fd, uint64_t length,
         writeback->pipelined == 0 || pacing_wal_is_busy(clock_mono_ns());
     int err;
 
+    length -= MIN(length, writeback->skipped);
     if (length < writeback->started +
                      (is_serial ? WRITEBACK_BATCH_MIN : writeback->batch))
         return 0;
     err = is_serial ? take_serial_step(writeback, fd, length, msg)
                     : take_pipelined_step(writeback, fd, length, msg);
     if (writeback->evicts)
-        (void)posix_fadvise(fd, 0, (off_t)writeback->finished,
-                            POSIX_FADV_DONTNEED);
+        (void)posix_fadvise(fd, (off_t)writeback->skipped,
+                            (off_t)writeback->finished, POSIX_FADV_DONTNEED);
     return err;
 }
 
 int writeback_check(int fd, struct errmsg *msg)
 {
-    return sync_up_to(fd, 0, SYNC_FILE_RANGE_WAIT_BEFORE, msg);
+    return sync_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE, msg);
 }

@@ -86,9 +86,8 @@ void snapshotter_resume_sends(struct snapshotter *snapshotter, uint64_t now_ns);
 struct snapshot_build;
 struct snapshot_info;
 
-/* Returns whether the image of this SNAP message should not be written to the disk. */
-bool snapshotter_keeps_cached(const struct node_config *config,
-                              const struct raft_message *message);
+/* Returns how much of a received image is left in the page cache. */
+uint64_t snapshotter_cached_bytes(const struct node_config *config);
 /* As snapshot_build, for a received image, which it opens by its name. */
 int snapshotter_build_received(struct snapshot_build build,
                                struct snapshot_info *info, struct errmsg *msg);

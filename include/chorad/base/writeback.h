@@ -22,10 +22,12 @@
 
 #define WRITEBACK_BATCH_MIN ((uint64_t)256 << 10)
 
-/* The state of one file, which starts as all zeros except for `evicts`. */
+/* The state of one file, which starts as all zeros except for the first two fields. */
 struct writeback {
     /* Written pages leave the page cache, where they would displace the store's. */
     bool evicts;
+    /* This many bytes at the start are left to the kernel. The offsets below follow them. */
+    uint64_t skipped;
 
     uint64_t started;   /* the offset up to which writes were started */
     uint64_t finished;  /* the offset up to which they have completed */

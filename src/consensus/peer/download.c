@@ -37,7 +37,6 @@ struct download {
     uint64_t started_ns;
     uint64_t bytes;
     uint64_t needed_bytes; /* of free disk space; set before the first job */
-    bool stays_cached;     /* likewise */
 
     struct buf filling;
     bool holding;
@@ -55,7 +54,7 @@ struct download {
     char *path; /* the complete file, or NULL */
     int err;
     struct errmsg msg;
-    uint64_t sync_ns;
+    uint64_t waited_ns; /* for the writeback */
 };
 
 /* ---- the worker's part --------------------------------------------------- */
@@ -89,30 +88,35 @@ static int open_tmp(struct download *d)
     return check_space(d);
 }
 
+static int write_piece_of_image(struct download *d, struct bytes piece)
+{
+    int err = file_write_all(d->fd, piece.data, piece.len, &d->msg);
+    uint64_t before = clock_mono_ns();
+
+    if (err < 0)
+        return err;
+    d->written += piece.len;
+    err = writeback_advance(&d->writeback, d->fd, d->written, &d->msg);
+    d->waited_ns += clock_mono_ns() - before;
+    return err;
+}
+
 static int write_collected(struct download *d)
 {
+    const struct buf *all = &d->writing;
     int err = 0;
 
-    for (size_t at = 0; at < d->writing.len && err == 0;) {
-        size_t len = MIN(d->writing.len - at, WRITEBACK_BATCH_MIN);
-
-        err = file_write_all(d->fd, d->writing.data + at, len, &d->msg);
-        at += len;
-        d->written += len;
-        if (err == 0 && !d->stays_cached)
-            err = writeback_advance(&d->writeback, d->fd, d->written, &d->msg);
-    }
+    for (size_t at = 0; at < all->len && err == 0; at += WRITEBACK_BATCH_MIN)
+        err = write_piece_of_image(
+            d,
+            bytes_of(all->data + at, MIN(all->len - at, WRITEBACK_BATCH_MIN)));
     return err;
 }
 
 static int complete_file(struct download *d)
 {
-    uint64_t before = clock_mono_ns();
     int fd = d->fd;
 
-    if (!d->stays_cached && fdatasync(fd) != 0)
-        return err_errno(&d->msg, errno, "fsync %s", d->tmp);
-    d->sync_ns = clock_mono_ns() - before;
     d->fd = -1;
     /* NFS writes the file now, and reports an error only once. */
     if (close(fd) != 0)
@@ -180,7 +184,7 @@ static void log_saved(const struct download *d)
     struct saving_metrics saving = metrics_of_saving();
     double took = (double)(clock_mono_ns() - d->started_ns) / NS_PER_S;
 
-    metric_observe(saving.sync, (double)d->sync_ns / NS_PER_S);
+    metric_observe(saving.sync, (double)d->waited_ns / NS_PER_S);
     metric_observe(saving.total, took);
     metric_inc(d->metrics.success);
     metric_observe(d->metrics.seconds, took);
@@ -323,8 +327,6 @@ static unsigned check_message(struct download *d, const char **text)
     }
     if (peers->config.snapshot_space != NULL)
         d->needed_bytes = peers->config.snapshot_space(peers->config.arg, m);
-    d->stays_cached = peers->config.snapshot_stays_cached != NULL &&
-                      peers->config.snapshot_stays_cached(peers->config.arg, m);
     log_info("receiving database snapshot",
              LOG_HEX("remote-snapshot-sender-id", m->from),
              LOG_U64("incoming-snapshot-index", index));
@@ -390,6 +392,7 @@ struct download *download_start(struct peers *peers, uint64_t sender,
     d->events = events;
     d->arg = arg;
     d->fd = -1;
+    d->writeback.skipped = peers->config.cached_image_bytes;
     d->started_ns = clock_mono_ns();
     frame_reader_init(&d->head, FRAME_MESSAGE, 0, 0);
     /* This limits only the message, which is held in memory. The image is

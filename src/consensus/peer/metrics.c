@@ -109,10 +109,11 @@ void metrics_of_receiving(struct snapshot_metrics *m, uint64_t from)
 struct saving_metrics metrics_of_saving(void)
 {
     return (struct saving_metrics){
-        .sync = metric_histogram_exp(
-            "etcd_snap_db_fsync_duration_seconds",
-            "Duration of the fsync of a received database, in seconds.",
-            (struct metric_steps){0.001, 2, 14}, NULL, 0),
+        .sync =
+            metric_histogram_exp("etcd_snap_db_fsync_duration_seconds",
+                                 "Time that saving a received database waited "
+                                 "for the disk, in seconds.",
+                                 (struct metric_steps){0.001, 2, 14}, NULL, 0),
         .total = metric_histogram_exp(
             "etcd_snap_db_save_total_duration_seconds",
             "Time to save a received database, in seconds.",

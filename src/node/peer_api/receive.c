@@ -74,13 +74,6 @@ static uint64_t on_snapshot_space(void *arg, const struct raft_message *message)
     return 2 * health_report_decode(message).image_bytes;
 }
 
-static bool on_asked_if_cached(void *arg, const struct raft_message *message)
-{
-    const struct peer_api *api = arg;
-
-    return snapshotter_keeps_cached(api->snapshotter->config, message);
-}
-
 static void on_snapshot(void *arg, struct peers_request *request,
                         const struct raft_message *message, const char *path)
 {
@@ -212,7 +205,8 @@ void peer_api_serve(struct peer_api *api, struct peers_config *config)
     config->received_all = on_received_all;
     config->snapshot_announced = on_announced;
     config->snapshot_space = on_snapshot_space;
-    config->snapshot_stays_cached = on_asked_if_cached;
+    config->cached_image_bytes =
+        snapshotter_cached_bytes(api->snapshotter->config);
     config->snapshot_received = on_snapshot;
     config->unreachable = on_unreachable;
     config->died = on_died;

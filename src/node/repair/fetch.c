@@ -295,14 +295,6 @@ static bool none_is_removed(void *arg, uint64_t id)
     return false;
 }
 
-static bool keeps_repair_image_cached(void *arg,
-                                      const struct raft_message *message)
-{
-    const struct repair *repair = arg;
-
-    return snapshotter_keeps_cached(repair->target.config, message);
-}
-
 /* The transport gets no members, so it opens no streams and the others see this member
  * as down. */
 static void open_repair_transport(struct repair *repair)
@@ -327,11 +319,11 @@ static void open_repair_transport(struct repair *repair)
         .read_timeout_ms = target->config->peer_read_timeout_ms,
         .write_timeout_ms = target->config->peer_write_timeout_ms,
         .snap_dir = repair->snap_dir.text,
+        .cached_image_bytes = snapshotter_cached_bytes(target->config),
         .routes = routes,
         .received = ignore_message,
         .received_all = ignore_event,
         .snapshot_announced = repair_progress_begin,
-        .snapshot_stays_cached = keeps_repair_image_cached,
         .snapshot_progress = repair_progress_update,
         .snapshot_received = on_repair_image,
         .unreachable = ignore_member,

@@ -6,25 +6,17 @@
 
 #include "chorad/base/writeback.h"
 #include "chorad/snapshot.h"
-#include "node/health/report.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
-/* By default, Linux writes dirty pages back once they take a tenth of the available memory or
- * are 30 seconds old. It does so in one burst, which delays the WAL syncs of other members
- * on the same disk. An image that might reach either limit is written back in steps instead. */
+/* By default, Linux writes dirty pages back once they take a tenth of the available memory. It
+ * does so in one burst, which would delay the WAL syncs of other members on the same disk. */
 #define CACHED_MEMORY_SHARE 16
-#define CACHED_MAX_BYTES ((uint64_t)512 << 20)
 
-/* etcd and chorad before 0.3.0 do not announce the size. */
-bool snapshotter_keeps_cached(const struct node_config *config,
-                              const struct raft_message *message)
+uint64_t snapshotter_cached_bytes(const struct node_config *config)
 {
-    uint64_t bytes = health_report_decode(message).image_bytes;
-
-    return bytes > 0 && bytes <= CACHED_MAX_BYTES &&
-           bytes <= config->memory_bytes / CACHED_MEMORY_SHARE;
+    return config->memory_bytes / CACHED_MEMORY_SHARE;
 }
 
 int snapshotter_build_received(struct snapshot_build build,

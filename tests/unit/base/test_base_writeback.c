@@ -35,6 +35,7 @@ struct disk {
     } writes[WRITES_MAX];
     size_t count;
     unsigned waits;
+    uint64_t last_offset;
     uint64_t longest_queue_ns;
 };
 
@@ -71,6 +72,7 @@ int sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags)
     uint64_t end = count == 0 ? disk.length : (uint64_t)(offset + count);
 
     (void)fd;
+    disk.last_offset = (uint64_t)offset;
     errno = disk.fails_with;
     if (disk.fails_with != 0)
         return -1;
@@ -170,6 +172,20 @@ static void test_a_stall_does_not_enlarge_later_batches(void **state)
     assert_in_range(largest_write_from(48), 1, 1200000);
 }
 
+static void test_skipped_bytes_are_not_written(void **state)
+{
+    struct writeback writeback = {.skipped = 10 * MB};
+
+    (void)state;
+    disk.length = 10 * MB;
+    assert_int_equal(writeback_advance(&writeback, -1, disk.length, NULL), 0);
+    assert_int_equal(disk.count, 0);
+    disk.length += WRITEBACK_BATCH_MIN;
+    assert_int_equal(writeback_advance(&writeback, -1, disk.length, NULL), 0);
+    assert_int_equal(disk.count, 1);
+    assert_int_equal(disk.last_offset, 10 * MB);
+}
+
 static void test_reports_errors_except_a_missing_call(void **state)
 {
     struct writeback writeback = {0};
@@ -196,6 +212,7 @@ int main(void)
         TEST(test_a_slow_producer_causes_no_bursts),
         TEST(test_a_narrow_disk_gets_small_batches),
         TEST(test_a_stall_does_not_enlarge_later_batches),
+        TEST(test_skipped_bytes_are_not_written),
         TEST(test_reports_errors_except_a_missing_call),
     };
 
