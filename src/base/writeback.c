@@ -12,6 +12,15 @@
 #define PIPELINED_MAX 32
 #define BATCH_MAX ((uint64_t)16 << 20)
 
+/* No producer exceeds a byte per nanosecond, so a larger batch would hide no more latency. On
+ * a fast disk, whose waits are mostly noise, this keeps the batches at their minimum. */
+static void set_batch(struct writeback *writeback, uint64_t bytes)
+{
+    uint64_t useful = MIN(writeback->serial_ns, BATCH_MAX);
+
+    writeback->batch = MAX(MIN(bytes, useful), WRITEBACK_BATCH_MIN);
+}
+
 /* Sizes the next batch after a wait for `awaited` bytes. A wait that is longer than a
  * serial step was spent in the disk's queue, which more bytes would only lengthen. A very
  * short one shows that the producer is the limit. Between the two, it is the latency.
@@ -29,7 +38,7 @@ static void resize_batch(struct writeback *writeback, uint64_t awaited,
     } else if (waited_ns >= writeback->serial_ns / 4) {
         batch = 2 * (writeback->has_queued ? MIN(batch, awaited) : batch);
     }
-    writeback->batch = MIN(MAX(batch, WRITEBACK_BATCH_MIN), BATCH_MAX);
+    set_batch(writeback, batch);
 }
 
 /* A `len` of 0 means to the end of the file. */
@@ -58,13 +67,16 @@ static int take_serial_step(struct writeback *writeback, int fd,
 {
     int err = finish_started(writeback, fd, msg);
     uint64_t began_ns = clock_mono_ns();
+    uint64_t took_ns;
 
     if (err == 0)
         err =
             sync_range(fd, writeback->skipped, 0,
                        SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER, msg);
-    writeback->serial_ns = clock_mono_ns() - began_ns;
-    writeback->batch = MAX(writeback->batch, 2 * WRITEBACK_BATCH_MIN);
+    took_ns = clock_mono_ns() - began_ns;
+    if (writeback->started == 0 || took_ns < writeback->serial_ns)
+        writeback->serial_ns = took_ns;
+    set_batch(writeback, MAX(writeback->batch, 2 * WRITEBACK_BATCH_MIN));
     writeback->pipelined = PIPELINED_MAX;
     writeback->started = length;
     writeback->finished = length;

@@ -8,15 +8,17 @@
 #include "chorad/snapshot.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
 #include <unistd.h>
 
-/* By default, Linux writes dirty pages back once they take a tenth of the available memory. It
- * does so in one burst, which would delay the WAL syncs of other members on the same disk. */
+/* Linux can write the cached pages back at any time, and does so in one burst, which delays the
+ * WAL syncs of other members on the same disk. These limits keep such a burst short and rare. */
+#define CACHED_MAX_BYTES ((uint64_t)64 << 20)
 #define CACHED_MEMORY_SHARE 16
 
 uint64_t snapshotter_cached_bytes(const struct node_config *config)
 {
-    return config->memory_bytes / CACHED_MEMORY_SHARE;
+    return MIN(config->memory_bytes / CACHED_MEMORY_SHARE, CACHED_MAX_BYTES);
 }
 
 int snapshotter_build_received(struct snapshot_build build,

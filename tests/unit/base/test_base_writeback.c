@@ -155,6 +155,16 @@ static void test_a_slow_producer_causes_no_bursts(void **state)
     assert_true(disk.longest_queue_ns < 5 * NS_PER_MS);
 }
 
+static void test_a_fast_disk_gets_the_smallest_batches(void **state)
+{
+    (void)state;
+    disk.latency_ns = 100 * NS_PER_US;
+    disk.bytes_per_s = 2000 * MB;
+    disk.producer_bytes_per_s = 4000 * MB;
+    (void)write_file(100 * MB);
+    assert_int_equal(largest_write_from(1), WRITEBACK_BATCH_MIN);
+}
+
 static void test_a_narrow_disk_gets_small_batches(void **state)
 {
     (void)state;
@@ -210,6 +220,7 @@ int main(void)
         TEST(test_latency_causes_few_waits),
         TEST(test_a_busy_wal_queues_behind_one_small_write),
         TEST(test_a_slow_producer_causes_no_bursts),
+        TEST(test_a_fast_disk_gets_the_smallest_batches),
         TEST(test_a_narrow_disk_gets_small_batches),
         TEST(test_a_stall_does_not_enlarge_later_batches),
         TEST(test_skipped_bytes_are_not_written),
