@@ -16,7 +16,7 @@
  * a fast disk, whose waits are mostly noise, this keeps the batches at their minimum. */
 static void set_batch(struct writeback *writeback, uint64_t bytes)
 {
-    uint64_t useful = MIN(writeback->serial_ns, BATCH_MAX);
+    uint64_t useful = MIN(writeback->fastest_ns, BATCH_MAX);
 
     writeback->batch = MAX(MIN(bytes, useful), WRITEBACK_BATCH_MIN);
 }
@@ -35,6 +35,9 @@ static void resize_batch(struct writeback *writeback, uint64_t awaited,
     if (waited_ns > writeback->serial_ns + writeback->serial_ns / 8) {
         writeback->has_queued = true;
         batch = awaited / 2;
+        /* So small a batch causes no queue, so the measurement is outdated. */
+        if (batch < WRITEBACK_BATCH_MIN)
+            writeback->pipelined = 0;
     } else if (waited_ns >= writeback->serial_ns / 4) {
         batch = 2 * (writeback->has_queued ? MIN(batch, awaited) : batch);
     }
@@ -67,15 +70,16 @@ static int take_serial_step(struct writeback *writeback, int fd,
 {
     int err = finish_started(writeback, fd, msg);
     uint64_t began_ns = clock_mono_ns();
-    uint64_t took_ns;
 
     if (err == 0)
         err =
             sync_range(fd, writeback->skipped, 0,
                        SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER, msg);
-    took_ns = clock_mono_ns() - began_ns;
-    if (writeback->started == 0 || took_ns < writeback->serial_ns)
-        writeback->serial_ns = took_ns;
+    writeback->serial_ns = clock_mono_ns() - began_ns;
+    writeback->fastest_ns =
+        writeback->fastest_ns == 0
+            ? writeback->serial_ns
+            : MIN(writeback->serial_ns, 2 * writeback->fastest_ns);
     set_batch(writeback, MAX(writeback->batch, 2 * WRITEBACK_BATCH_MIN));
     writeback->pipelined = PIPELINED_MAX;
     writeback->started = length;
@@ -93,11 +97,11 @@ static int take_pipelined_step(struct writeback *writeback, int fd,
 
     if (err == 0)
         err = finish_started(writeback, fd, msg);
+    writeback->pipelined--;
     /* If the kernel limits the disk's queue, the wait is in the first call. */
     if (awaited > 0)
         resize_batch(writeback, awaited,
                      MAX(started_ns - began_ns, clock_mono_ns() - started_ns));
-    writeback->pipelined--;
     writeback->started = length;
     return err;
 }

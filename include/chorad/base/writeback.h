@@ -32,7 +32,9 @@ struct writeback {
     uint64_t started;   /* the offset up to which writes were started */
     uint64_t finished;  /* the offset up to which they have completed */
     uint64_t batch;     /* bytes in the next pipelined step */
-    uint64_t serial_ns; /* the duration of the fastest serial step */
+    uint64_t serial_ns; /* the duration of the last serial step */
+    uint64_t
+        fastest_ns; /* the same, but it at most doubles from one to the next */
     unsigned
         pipelined; /* the steps that may be pipelined before the next serial one */
     bool has_queued; /* a batch has been too large for the disk */

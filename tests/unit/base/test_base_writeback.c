@@ -25,6 +25,7 @@ struct disk {
     uint64_t producer_bytes_per_s;
     bool has_busy_wal;
     uint64_t first_stall_ns;
+    uint64_t later_delay_ns; /* of all writes but the first */
     int fails_with;
 
     uint64_t length;
@@ -53,7 +54,7 @@ static void start_write(void)
     disk.writes[disk.count].end = disk.length;
     disk.writes[disk.count].done_ns =
         disk.free_ns + disk.latency_ns +
-        (disk.count == 0 ? disk.first_stall_ns : 0);
+        (disk.count == 0 ? disk.first_stall_ns : disk.later_delay_ns);
     disk.count++;
 }
 
@@ -182,6 +183,13 @@ static void test_a_stall_does_not_enlarge_later_batches(void **state)
     assert_in_range(largest_write_from(48), 1, 1200000);
 }
 
+static void test_a_disk_that_slows_down_is_measured_again(void **state)
+{
+    (void)state;
+    disk.later_delay_ns = 12 * NS_PER_MS;
+    assert_in_range(write_file(25 * MB), 200, 400);
+}
+
 static void test_skipped_bytes_are_not_written(void **state)
 {
     struct writeback writeback = {.skipped = 10 * MB};
@@ -223,6 +231,7 @@ int main(void)
         TEST(test_a_fast_disk_gets_the_smallest_batches),
         TEST(test_a_narrow_disk_gets_small_batches),
         TEST(test_a_stall_does_not_enlarge_later_batches),
+        TEST(test_a_disk_that_slows_down_is_measured_again),
         TEST(test_skipped_bytes_are_not_written),
         TEST(test_reports_errors_except_a_missing_call),
     };
