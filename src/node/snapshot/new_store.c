@@ -39,9 +39,10 @@ static int read_newest_record(const char *wal_dir, uint64_t *index,
     struct wal_contents log;
     int err = wal_sync_stopped(wal_dir, msg);
 
-    if (err == 0)
-        err = wal_read(wal_dir, &(struct wal_options){.tail_only = true}, &log,
-                       msg);
+    if (err < 0)
+        return err;
+    err =
+        wal_read(wal_dir, &(struct wal_options){.tail_only = true}, &log, msg);
     if (err < 0)
         return err;
     *index = log.snapshot.index;
@@ -55,7 +56,7 @@ static int find_needed_snapshot(const char *kv_dir, const char *dir,
                                 const char *wal_dir, uint64_t *index,
                                 struct errmsg *msg)
 {
-    uint64_t applied;
+    uint64_t applied = 0;
     uint64_t record = 0;
     char *marker;
     int err;

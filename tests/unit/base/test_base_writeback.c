@@ -90,8 +90,9 @@ int sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags)
 static uint64_t write_file(uint64_t bytes)
 {
     struct writeback writeback = {0};
-    uint64_t began_ns = stopped_clock_ns += NS_PER_S;
+    uint64_t began_ns = stopped_clock_ns + NS_PER_S;
 
+    stopped_clock_ns = began_ns;
     while (disk.length < bytes) {
         disk.length += PIECE_BYTES;
         stopped_clock_ns += PIECE_BYTES * NS_PER_S / disk.producer_bytes_per_s;
