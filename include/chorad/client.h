@@ -80,8 +80,8 @@ int client_call(struct client *client, const struct client_call *call,
 
 /* Calls of one method that do not depend on each other. The callbacks must not use the client. */
 struct client_batch {
-    struct client_call
-        call; /* without a request; the timeout is for each call */
+    /* It has no request, and its timeout is for each call. */
+    struct client_call call;
     size_t count;
     /* Returns a request, which must stay valid until the next callback. It may be asked for the
      * same one again. */
@@ -94,9 +94,9 @@ struct client_batch {
     void *arg;
 };
 
-/* Makes the calls concurrently, with the result of calling client_call for each in turn until one
- * fails. Later calls may have executed by then, and a failed one is repeated even with `no_retry`,
- * so the method should only read. */
+/* Makes the calls concurrently, and stops at the first one that fails. Later calls may have
+ * executed by then. A failed call is repeated even with `no_retry`, so the method should only
+ * read. */
 int client_call_batch(struct client *client, const struct client_batch *batch,
                       struct errmsg *msg);
 

@@ -7,6 +7,7 @@
  *       tokens             digests of simple tokens (chorad/token_lists.h)
  *       has-snap           snap/README has been written
  *     kv.new/              the store that a snapshot install or a repair is building
+ *       snapshot-<index>   it is complete, and the WAL may already continue from it
  *     kv.damaged/          the store that the latest repair replaced
  *     kv.tmp/              the store that an import is building
  *     kv.old/              the store that an import has just replaced
@@ -153,6 +154,13 @@ int data_layout_check_store_file(const char *data_dir, struct errmsg *msg);
 
 /* The directory "kv<suffix>" for another store, on the file system of `kv_dir`. */
 struct data_path data_store_beside(const char *kv_dir, const char *suffix);
+
+/* Durably notes that the store in `dir`, which is kv.new, has the whole snapshot at `index`. */
+int data_store_mark_received(const char *dir, uint64_t index,
+                             struct errmsg *msg);
+/* Sets *index to that of such a store that has not replaced the one in `kv_dir`, or to 0. */
+int data_store_find_received(const char *kv_dir, uint64_t *index,
+                             struct errmsg *msg);
 
 /* A pinned directory always exists, so it counts as a store only if it has data.mdb. */
 int data_store_exists(const char *kv_dir, bool *exists, struct errmsg *msg);

@@ -159,8 +159,8 @@ bool import_is_superseded(const char *data_dir, const char *wal_dir);
  * for the default. */
 int snap_dir_check_imported(const char *snap_dir, const char *wal_dir,
                             struct errmsg *msg);
-/* The same, or if a database in `snap_dir` has applied entries after `index`, as after an
- * interrupted installation of a snapshot. `snap_dir` may be NULL. */
+/* The same, or if a database in `snap_dir` or kv.new has applied entries after `index`, as after
+ * an interrupted installation of a snapshot. `snap_dir` may be NULL. */
 int snap_dir_check_older(const char *snap_dir, const char *wal_dir,
                          uint64_t index, struct errmsg *msg);
 

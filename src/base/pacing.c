@@ -69,7 +69,7 @@ void pacing_record_sync(uint64_t took_ns, uint64_t now_ns)
 
 bool pacing_wal_is_busy(uint64_t now_ns)
 {
-    return is_enabled && !is_idle_since(synced_at_ns, now_ns);
+    return !is_idle_since(synced_at_ns, now_ns);
 }
 
 void pacing_mark_background(void)
@@ -93,7 +93,7 @@ static uint64_t pause_after(uint64_t worked_ns, uint64_t now_ns)
     double factor;
 
     worked_at_ns = now_ns;
-    if (!pacing_wal_is_busy(now_ns))
+    if (!is_enabled || !pacing_wal_is_busy(now_ns))
         return 0;
     if (recent <= baseline || baseline == 0)
         return worked_ns;

@@ -21,13 +21,13 @@ struct space_summary {
 int space_ask_summary(struct admin *admin, struct bytes prefix,
                       struct space_summary *out, struct errmsg *msg);
 
-struct space_question {
+struct space_query {
     struct bytes prefix;
     struct space_summary summary; /* the result */
 };
 
 /* The same for many prefixes, concurrently. */
-int space_ask_summaries(struct admin *admin, struct space_question *questions,
+int space_ask_summaries(struct admin *admin, struct space_query *queries,
                         size_t count, struct errmsg *msg);
 
 /* Prints on stderr the command that removes the limit. */

@@ -24,7 +24,7 @@ void pacing_open(bool enabled);
 /* Records a WAL sync that took `took_ns` and ended at `now_ns`. */
 void pacing_record_sync(uint64_t took_ns, uint64_t now_ns);
 
-/* Returns whether pacing is on and the WAL was synced recently. */
+/* Returns whether the WAL was synced recently, even if pacing is off. */
 bool pacing_wal_is_busy(uint64_t now_ns);
 
 /* Lowers the CPU priority of the calling thread and of the threads it starts. An

@@ -33,10 +33,10 @@ struct writeback {
     uint64_t finished;  /* the offset up to which they have completed */
     uint64_t batch;     /* bytes in the next pipelined step */
     uint64_t serial_ns; /* the duration of the last serial step */
-    uint64_t
-        fastest_ns; /* the same, but it at most doubles from one to the next */
-    unsigned
-        pipelined; /* the steps that may be pipelined before the next serial one */
+    /* The same, but it at most doubles from one serial step to the next. */
+    uint64_t fastest_ns;
+    /* The steps that may be pipelined before the next serial one. */
+    unsigned pipelined;
     bool has_queued; /* a batch has been too large for the disk */
 };
 

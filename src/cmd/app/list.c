@@ -81,18 +81,18 @@ static void add_summary(struct listed_range *range,
 static int read_listed_usage(struct app_session *s, struct listed_range *ranges,
                              size_t count)
 {
-    struct space_question *questions =
-        arena_alloc(&s->arena, (count + 1) * sizeof(*questions));
+    struct space_query *queries =
+        arena_alloc(&s->arena, (count + 1) * sizeof(*queries));
     size_t n = 0;
     int err;
 
     for (size_t i = 0; i < count; i++)
         if (ranges[i].is_prefix)
-            questions[n++].prefix = ranges[i].key;
-    err = space_ask_summaries(s->admin, questions, n, &s->msg);
+            queries[n++].prefix = ranges[i].key;
+    err = space_ask_summaries(s->admin, queries, n, &s->msg);
     for (size_t i = 0; i < count && err == 0; i++)
         if (ranges[i].is_prefix)
-            add_summary(&ranges[i], &(questions++)->summary);
+            add_summary(&ranges[i], &(queries++)->summary);
     return err == ERR_UNSUPPORTED ? 0 : err;
 }
 

@@ -64,14 +64,14 @@ int space_ask_usage(struct admin *admin, struct bytes prefix,
 }
 
 struct summary_batch {
-    struct space_question *questions;
+    struct space_query *queries;
     Chorad__UsageRequest request;
 };
 
 static const ProtobufCMessage *request_summary(void *arg, size_t index)
 {
     struct summary_batch *batch = arg;
-    struct bytes prefix = batch->questions[index].prefix;
+    struct bytes prefix = batch->queries[index].prefix;
 
     batch->request.prefix =
         (ProtobufCBinaryData){prefix.len, (uint8_t *)(uintptr_t)prefix.data};
@@ -83,8 +83,8 @@ static int take_summary(void *arg, size_t index, ProtobufCMessage *response,
 {
     const struct summary_batch *batch = arg;
     const Chorad__UsageResponse *usage = (Chorad__UsageResponse *)response;
-    struct space_question *question = &batch->questions[index];
-    struct space_summary *out = &question->summary;
+    struct space_query *query = &batch->queries[index];
+    struct space_summary *out = &query->summary;
     int err = check_complete(usage, msg);
 
     if (err < 0)
@@ -96,7 +96,7 @@ static int take_summary(void *arg, size_t index, ProtobufCMessage *response,
         const Chorad__SpaceLimit *limit = usage->limits[i];
 
         if (limit->inherited &&
-            bytes_cmp(codec_bytes(limit->prefix), question->prefix) == 0) {
+            bytes_cmp(codec_bytes(limit->prefix), query->prefix) == 0) {
             out->inherits_limit = true;
             out->inherited_bytes = limit->limit_bytes;
         }
@@ -104,10 +104,10 @@ static int take_summary(void *arg, size_t index, ProtobufCMessage *response,
     return 0;
 }
 
-int space_ask_summaries(struct admin *admin, struct space_question *questions,
+int space_ask_summaries(struct admin *admin, struct space_query *queries,
                         size_t count, struct errmsg *msg)
 {
-    struct summary_batch state = {questions, CHORAD__USAGE_REQUEST__INIT};
+    struct summary_batch state = {queries, CHORAD__USAGE_REQUEST__INIT};
     const struct client_batch batch = {
         .call = {.method = "/chorad.Space/Usage",
                  .response_type = &chorad__usage_response__descriptor},
@@ -122,10 +122,10 @@ int space_ask_summaries(struct admin *admin, struct space_question *questions,
 int space_ask_summary(struct admin *admin, struct bytes prefix,
                       struct space_summary *out, struct errmsg *msg)
 {
-    struct space_question question = {.prefix = prefix};
-    int err = space_ask_summaries(admin, &question, 1, msg);
+    struct space_query query = {.prefix = prefix};
+    int err = space_ask_summaries(admin, &query, 1, msg);
 
-    *out = question.summary;
+    *out = query.summary;
     return err;
 }
 

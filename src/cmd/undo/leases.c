@@ -64,7 +64,7 @@ static int take_lease_ttl(void *arg, size_t index, ProtobufCMessage *response,
     return 0;
 }
 
-static int ask_for_leases(const struct undo_cluster *cluster,
+static int request_leases(const struct undo_cluster *cluster,
                           struct lease_check *check, struct errmsg *msg)
 {
     const struct client_batch batch = {
@@ -94,7 +94,7 @@ int undo_check_leases(const struct undo_cluster *cluster,
     int err;
 
     collect_leases(&check, changes, count);
-    err = ask_for_leases(cluster, &check, msg);
+    err = request_leases(cluster, &check, msg);
     for (size_t i = 0; i < count && err == 0; i++) {
         const struct checked_lease wanted = {.id = changes[i].kv.lease};
         const struct checked_lease *lease =

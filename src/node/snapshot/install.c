@@ -15,7 +15,8 @@
  *
  * From the record until the end of the installation, Raft holds back committed
  * entries, so nothing is applied. After a crash in between, startup makes the
- * rename (new_store.c). Only one installation runs at a time, because all use the same directory. */
+ * rename (new_store.c). Only one installation runs at a time, because all use the
+ * same directory. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -23,6 +24,7 @@
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
+#include "chorad/data_dir.h"
 #include "chorad/snapshot.h"
 #include "node/member_table.h"
 #include <inttypes.h>
@@ -111,7 +113,7 @@ static void prepare_install(struct node_work *work)
         in->err = check_self_in_image(in);
     if (in->err == 0)
         in->err =
-            snapshotter_mark_built(in->dir, in->snapshot->index, &in->msg);
+            data_store_mark_received(in->dir, in->snapshot->index, &in->msg);
 }
 
 static void replace_store(struct node_work *work)

@@ -8,9 +8,6 @@
  * store's file are at least this. A lack of disk space or memory can end the send sooner. */
 #define HOLD_MIN_BYTES ((uint64_t)1 << 30)
 
-/* new_store.c: durably notes that the store in `dir` is complete, and has the snapshot at `index`. */
-int snapshotter_mark_built(const char *dir, uint64_t index, struct errmsg *msg);
-
 /* send.c: returns whether a snapshot is being sent that has not been abandoned. */
 bool snapshotter_sends_need_log(const struct snapshotter *snapshotter);
 /* send.c: cancels the current sends, except those for a repair: its member needs the store

@@ -7,28 +7,12 @@
 #include "chorad/base/rare.h"
 #include "chorad/continuity.h"
 #include "chorad/data_dir.h"
-#include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 char *snapshotter_install_dir(const char *kv_dir)
 {
     return mem_strdup(data_store_beside(kv_dir, ".new").text);
-}
-
-/* A repair uses the same directory, but leaves no marker, because it starts over. */
-static char *built_marker_path(const char *dir, uint64_t index)
-{
-    return mem_printf("%s/snapshot-%016" PRIx64, dir, index);
-}
-
-int snapshotter_mark_built(const char *dir, uint64_t index, struct errmsg *msg)
-{
-    char *path = built_marker_path(dir, index);
-    int err = file_write_atomic(path, "", 0, 0600, msg);
-
-    free(path);
-    return err;
 }
 
 /* A killed process may have left the record unsynced. The store must not get ahead of what
@@ -50,38 +34,26 @@ static int read_newest_record(const char *wal_dir, uint64_t *index,
     return 0;
 }
 
-/* Sets *index to that of the snapshot in `dir`, if the WAL continues from it and the store does
- * not reach it. The record can also be the member's own, if Raft has ignored that snapshot. */
-static int find_needed_snapshot(const char *kv_dir, const char *dir,
-                                const char *wal_dir, uint64_t *index,
-                                struct errmsg *msg)
+/* Sets *needed if the store does not reach the snapshot's record. It can reach it if Raft has
+ * ignored the snapshot, and the record is the member's own. */
+static int check_store_needs(const char *kv_dir, uint64_t record, bool *needed,
+                             struct errmsg *msg)
 {
     uint64_t applied = 0;
-    uint64_t record = 0;
-    char *marker;
-    int err;
+    int err = continuity_store_is_lost(kv_dir)
+                  ? 0
+                  : store_peek_index(kv_dir, &applied, msg);
 
-    if (continuity_store_is_lost(dir) || continuity_store_is_lost(kv_dir))
-        return 0;
-    err = store_peek_index(kv_dir, &applied, msg);
-    if (err == 0)
-        err = read_newest_record(wal_dir, &record, msg);
-    /* The later steps of startup report a damaged or missing store or WAL. */
-    if (err < 0)
-        return err == ERR_CORRUPT || err == ERR_NOTFOUND ? 0 : err;
-    marker = built_marker_path(dir, record);
-    if (applied < record && file_exists(marker))
-        *index = record;
-    free(marker);
-    return 0;
+    *needed = applied < record;
+    return err == ERR_CORRUPT ? 0 : err;
 }
 
-static int settle_install_dir(const char *kv_dir, const char *dir,
-                              const char *wal_dir, struct errmsg *msg)
+/* Removes `dir`, after its store has become the member's if `index` is not 0. */
+static int empty_install_dir(const char *kv_dir, const char *dir,
+                             uint64_t index, struct errmsg *msg)
 {
-    uint64_t index = 0;
     int lock = -1;
-    int err = find_needed_snapshot(kv_dir, dir, wal_dir, &index, msg);
+    int err = index > 0 ? file_make_dirs(kv_dir, msg) : 0;
 
     /* A running member may still be building the store. */
     if (err == 0 && file_exists(kv_dir))
@@ -99,12 +71,31 @@ static int settle_install_dir(const char *kv_dir, const char *dir,
     return err;
 }
 
-int snapshotter_settle_install(const char *kv_dir, const char *wal_dir,
+static int finish_in_dir(const char *kv_dir, const char *dir,
+                         const char *wal_dir, struct errmsg *msg)
+{
+    bool needed = false;
+    uint64_t record = 0;
+    uint64_t index;
+    int err = data_store_find_received(kv_dir, &index, msg);
+
+    if (err == 0 && index > 0)
+        err = read_newest_record(wal_dir, &record, msg);
+    /* Only the WAL can show that the new store is not needed, and its volume may merely be
+     * unmounted. A later step of startup reports the WAL. */
+    if (err == ERR_CORRUPT || err == ERR_NOTFOUND)
+        return 0;
+    if (err == 0 && index > 0 && index == record)
+        err = check_store_needs(kv_dir, record, &needed, msg);
+    return err < 0 ? err
+                   : empty_install_dir(kv_dir, dir, needed ? index : 0, msg);
+}
+
+int snapshotter_finish_install(const char *kv_dir, const char *wal_dir,
                                struct errmsg *msg)
 {
     char *dir = snapshotter_install_dir(kv_dir);
-    int err =
-        file_exists(dir) ? settle_install_dir(kv_dir, dir, wal_dir, msg) : 0;
+    int err = file_exists(dir) ? finish_in_dir(kv_dir, dir, wal_dir, msg) : 0;
 
     free(dir);
     return err;

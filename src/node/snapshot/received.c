@@ -1,6 +1,6 @@
 /* Decides where a received image waits, and builds a store from it.
  *
- * Only the new store must be durable, and the image is removed once that is built. An image
+ * Only the new store must be durable, and the image is removed after the installation. An image
  * that stays in the page cache therefore halves the bytes that the disk must write. */
 #include "internal.h"
 

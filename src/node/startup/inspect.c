@@ -89,7 +89,7 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
                                          .version = CHORAD_VERSION,
                                          .quota_bytes =
                                              startup->domain->quota_bytes};
-    int err = snapshotter_settle_install(kv_dir, startup->wal_dir, msg);
+    int err = snapshotter_finish_install(kv_dir, startup->wal_dir, msg);
 
     if (err == 0)
         err = repair_undo_rename(startup->config, msg);

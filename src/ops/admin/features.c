@@ -110,7 +110,7 @@ static const char *member_label(struct admin *admin,
 }
 
 /* A member that crashes before its store has a change starts without it, and serves local reads
- * until it has a leader again. A store is normally written within 100 ms. */
+ * until it has a leader again. A store is normally written within a second. */
 static void await_verdicts(struct admin *admin, const char *feature,
                            const Etcdserverpb__MemberListResponse *list,
                            const Chorad__FeaturesResponse *response,

@@ -55,7 +55,7 @@ static struct bytes version_in_entry(const struct raft_entry *entry,
 }
 
 /* etcd 3.4 crashes on an unknown request. It ignores a hashed password, and would store an
- * empty one. An AuthStatus that chorad up to 0.4.0 has meant for it begins with a UserList. */
+ * empty one. For etcd 3.4, chorad up to 0.4.0 wrote a UserList before each AuthStatus. */
 static bool is_unknown_to_etcd34(const struct raft_entry *entry,
                                  const struct pb_field *request)
 {

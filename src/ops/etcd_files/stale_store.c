@@ -13,6 +13,7 @@
 #include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdlib.h>
 
 /* etcd writes a .snap file for each snapshot record. It ignores chorad's records before
@@ -100,6 +101,29 @@ static int check_image_indexes(const char *snap_dir, uint64_t index,
     return newest > index ? ERR_INVALID : 0;
 }
 
+static int check_received_store(const char *snap_dir, uint64_t index,
+                                struct errmsg *msg)
+{
+    /* The path is cut, because ".." would follow a link at member/snap. */
+    char *copy = mem_strdup(snap_dir);
+    struct data_path kv = data_path(dirname(copy), DATA_NAME_STORE);
+    uint64_t received;
+    int err = data_store_find_received(kv.text, &received, msg);
+
+    free(copy);
+    if (err < 0)
+        return err_wrap(msg, err, "cannot check for a newer database");
+    if (received <= index)
+        return 0;
+    return err_set(msg, ERR_INVALID,
+                   "chorad's database ends at entry %" PRIu64
+                   ", but a snapshot from the leader reaches entry %" PRIu64
+                   ". Start the member to finish the installation, or run "
+                   "`chorad snapshot "
+                   "restore --skip-hash-check %s/data.mdb`",
+                   index, received, data_store_beside(kv.text, ".new").text);
+}
+
 int snap_dir_check_imported(const char *snap_dir, const char *wal_dir,
                             struct errmsg *msg)
 {
@@ -119,6 +143,8 @@ int snap_dir_check_older(const char *snap_dir, const char *wal_dir,
 
     if (snap_dir == NULL)
         return 0;
-    err = check_image_indexes(snap_dir, index, msg);
+    err = check_received_store(snap_dir, index, msg);
+    if (err == 0)
+        err = check_image_indexes(snap_dir, index, msg);
     return err < 0 ? err : snap_dir_check_imported(snap_dir, wal_dir, msg);
 }

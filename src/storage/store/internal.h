@@ -343,6 +343,9 @@ struct store {
     uint64_t due_ns; /* flush thread only: the interval's end, or 0 */
     /* Flush thread only: until then, a small batch may wait for more intervals. */
     uint64_t postpone_until_ns;
+    /* Flush thread only: the latest value of published.entries, and when it was first seen. */
+    uint64_t seen_entries;
+    uint64_t seen_ns;
     /* Flush thread only: queued bytes that later batches may take. */
     uint64_t backlog;
     struct store_hold hold;

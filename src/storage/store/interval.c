@@ -2,9 +2,9 @@
  *
  * Every commit rewrites the path to each changed leaf and syncs the file twice, so a small
  * batch costs the disk many times its size. Unless the interval is configured, small batches
- * are therefore committed only once a second. A batch that grows beyond "small" is due at the
- * end of the current interval, so the memory, the replay after a crash and the error of the
- * estimated size grow by no more than a small batch. */
+ * are therefore committed only once a second, while writes continue. A batch that grows beyond
+ * "small" is due at the end of the current interval, so the memory, the replay after a crash
+ * and the error of the estimated size grow by no more than a small batch. */
 #include "internal.h"
 
 #include "chorad/base/units.h"
@@ -12,6 +12,9 @@
 
 #define INTERVAL_NS (100 * NS_PER_MS)
 #define SMALL_INTERVAL_NS NS_PER_S
+/* The WAL records the commit of an entry only with the next write. Once writes pause, only
+ * the store can show a restore from this directory that the last ones are committed. */
+#define WRITE_PAUSE_NS (250 * NS_PER_MS)
 #define SMALL_BATCH_BYTES ((uint64_t)256 << 10)
 /* An operation on a lease takes few bytes, but may change a page of its own. */
 #define SMALL_BATCH_OPS 1000
@@ -32,12 +35,17 @@ void store_interval_update(struct store *store, uint64_t now_ns)
 {
     uint64_t configured_ns = store->config.flush_interval_ns;
 
+    if (store->seen_entries != store->published.entries) {
+        store->seen_entries = store->published.entries;
+        store->seen_ns = now_ns;
+    }
     /* The interval starts when the flush thread first finds unflushed writes. */
     if (store->due_ns == 0)
         store->due_ns =
             now_ns + (configured_ns != 0 ? configured_ns : INTERVAL_NS);
     else if (configured_ns == 0 && now_ns >= store->due_ns &&
-             now_ns < store->postpone_until_ns && is_small_batch(store))
+             now_ns < store->postpone_until_ns &&
+             now_ns - store->seen_ns < WRITE_PAUSE_NS && is_small_batch(store))
         store->due_ns = MIN(now_ns + INTERVAL_NS, store->postpone_until_ns);
 }
 

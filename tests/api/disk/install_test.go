@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -73,6 +74,31 @@ func TestStartupFinishesARecordedSnapshot(t *testing.T) {
 	requireData(t, joiner, 1)
 	if count := strings.Count(joiner.Log(), finishing); count != 2 {
 		t.Errorf("%d startups have tried to finish the installation, want 2", count)
+	}
+}
+
+func TestRecordedSnapshotOutlastsOtherLosses(t *testing.T) {
+	t.Parallel()
+	_, joiner := needSnapshot(t, harness.Options{}, 60)
+	losePower(t, joiner, "/kv/data.mdb", "3")
+	member := filepath.Join(joiner.DataDir, "member")
+	restore := func(source string) harness.Result {
+		return harness.RunChorad(t, append(harness.SnapshotRestoreArgs(harness.New(t, harness.Options{}), source), "--skip-hash-check")...)
+	}
+	restore(joiner.DataDir).Expect(t, 1, "Start the member to finish the installation.*kv.new/data.mdb")
+	restore(filepath.Join(member, "kv.new/data.mdb")).Expect(t, 0, "restored revision 62 ")
+
+	segment := member + "/wal/0000000000000000-0000000000000000.wal"
+	intact := readFile(t, segment)
+	harness.WriteFile(t, segment, "not a WAL"+intact[9:], 0o600)
+	if joiner.Run() == nil {
+		t.Fatal("the member has started with a damaged WAL")
+	}
+	harness.WriteFile(t, segment, intact, 0o600)
+	harness.Must(t, os.Remove(member+"/kv/data.mdb"))
+	requireData(t, joiner, 1)
+	if !strings.Contains(joiner.Log(), finishing) {
+		t.Error("startup has not finished the installation")
 	}
 }
 

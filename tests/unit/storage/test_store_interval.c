@@ -60,6 +60,12 @@ static void test_a_write_after_a_pause_waits_one_interval(void **state)
                      100);
 }
 
+static void test_a_pause_in_the_writes_ends_the_wait(void **state)
+{
+    (void)state;
+    assert_int_equal(wait_of((struct load){0, 0, 900, 1, STORE_KEY, 300}), 300);
+}
+
 static void test_a_larger_batch_is_due_at_the_end_of_an_interval(void **state)
 {
     (void)state;
@@ -90,6 +96,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_small_batches_are_due_once_a_second),
         cmocka_unit_test(test_a_write_after_a_pause_waits_one_interval),
+        cmocka_unit_test(test_a_pause_in_the_writes_ends_the_wait),
         cmocka_unit_test(test_a_larger_batch_is_due_at_the_end_of_an_interval),
         cmocka_unit_test(test_other_buckets_are_not_postponed),
         cmocka_unit_test(test_a_configured_interval_applies_to_every_batch),

@@ -13,6 +13,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* The location is usually on another disk than the WAL, so an upload takes larger steps. */
+#define UPLOAD_STEP_BYTES ((uint64_t)1 << 20)
+
 struct dir_sink {
     struct byte_sink base;
     struct objstore *store;
@@ -34,7 +37,9 @@ static int dir_sink_write(struct byte_sink *base, struct bytes data,
         err = file_write_all(sink->fd, data.data, data.len, msg);
     sink->written += data.len;
     if (err == 0)
-        err = writeback_advance(&sink->writeback, sink->fd, sink->written, msg);
+        err = writeback_advance(
+            &sink->writeback, sink->fd,
+            sink->written - sink->written % UPLOAD_STEP_BYTES, msg);
     return err < 0 ? err_wrap(msg, err, "%s", sink->path) : 0;
 }
 
