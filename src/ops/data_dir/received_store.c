@@ -3,9 +3,11 @@
 
 #include "chorad/base/dir_list.h"
 #include "chorad/base/file.h"
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #define RECEIVED_MARKER "snapshot-"
 #define RECEIVED_INDEX_DIGITS 16
@@ -34,21 +36,24 @@ static uint64_t index_of_marker(const char *name)
 int data_store_find_received(const char *kv_dir, uint64_t *index,
                              struct errmsg *msg)
 {
+    struct data_path dir = data_store_beside(kv_dir, ".new");
+    struct data_path file = data_path(dir.text, "data.mdb");
     struct dir_list list;
-    bool has_file = false;
-    uint64_t marked = 0;
-    int err = dir_list_read_if_exists(
-        &list, data_store_beside(kv_dir, ".new").text, msg);
+    struct stat st;
+    int err;
 
     *index = 0;
+    if (stat(file.text, &st) != 0)
+        return errno == ENOENT || errno == ENOTDIR
+                   ? 0
+                   : err_errno(msg, errno, "%s", file.text);
+    if (st.st_size == 0)
+        return 0;
+    err = dir_list_read_if_exists(&list, dir.text, msg);
     if (err < 0)
         return err;
-    for (size_t i = 0; i < list.count; i++) {
-        has_file |= strcmp(list.entries[i].name, "data.mdb") == 0;
-        if (marked == 0)
-            marked = index_of_marker(list.entries[i].name);
-    }
+    for (size_t i = 0; i < list.count && *index == 0; i++)
+        *index = index_of_marker(list.entries[i].name);
     dir_list_close(&list);
-    *index = has_file ? marked : 0;
     return 0;
 }
