@@ -35,7 +35,7 @@ static void resize_batch(struct writeback *writeback, uint64_t awaited,
     if (waited_ns > writeback->serial_ns + writeback->serial_ns / 8) {
         writeback->has_queued = true;
         batch = awaited / 2;
-        /* So small a batch causes no queue, so the measurement is outdated. */
+        /* The smallest batch causes no queue, so the measurement is outdated. */
         if (batch < WRITEBACK_BATCH_MIN)
             writeback->pipelined = 0;
     } else if (waited_ns >= writeback->serial_ns / 4) {
