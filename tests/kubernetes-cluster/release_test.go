@@ -42,10 +42,12 @@ func newRelease(t *testing.T, tls bool, pool, values string) *release {
 	return r
 }
 
+// remove deletes the namespace. After a failure, it first saves the pods' whole logs among those of the cluster.
 func (r *release) remove() {
 	if r.t.Failed() {
 		state, _ := r.try(`kubectl --namespace apps get all,pvc -o wide; kubectl --namespace apps events | tail -40
-			kubectl --namespace apps logs --prefix --tail=25 --ignore-errors -l app.kubernetes.io/instance=store`)
+			logs() { kubectl --namespace apps logs --prefix --ignore-errors -l app.kubernetes.io/instance=store "$@"; }
+			logs --tail=25; logs --tail=-1 >"$KUBE_DIR/apps.log"`)
 		r.t.Log(state)
 	}
 	r.sh("kubectl delete namespace apps --wait=false")
