@@ -51,7 +51,9 @@ class Record:
 
     def obstacle(self) -> str | None:
         """Why no step can be recorded. It lasts, because later steps reuse this run's builds."""
-        self._obstacle = self._obstacle or self._find_obstacle()
+        # Lanes call this concurrently, so a search that finds nothing must not assign.
+        if not self._obstacle and (found := self._find_obstacle()):
+            self._obstacle = found
         return self._obstacle
 
     def _find_obstacle(self) -> str | None:
