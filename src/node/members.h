@@ -94,6 +94,13 @@ void members_changed(struct members *members);
 /* Call after the transport has closed. */
 void members_close(struct members *members);
 
+/* ---- strict.c ---- */
+
+/* Returns whether the leader must drop a forwarded membership change, because a voter that awaits
+ * a snapshot would be needed for the new quorum. The proposer's request then times out. */
+bool members_drops_proposal(struct members *members,
+                            const struct raft_message *message);
+
 /* ---- missing.c ---- */
 
 /* Call it before each entry is applied. If the entry is about a member that this member's list

@@ -4,6 +4,11 @@
 
 #include "node/members.h"
 
+/* ---- strict.c ---- */
+
+int members_may_add(struct members *members, bool is_learner);
+int members_may_remove(const struct members *members, uint64_t id);
+
 /* ---- promote.c ---- */
 
 void members_promote(struct members *members, struct node_change *change);

@@ -3,90 +3,9 @@
 
 #include "chorad/auth_notes.h"
 #include "chorad/base/check.h"
-#include "chorad/base/clock.h"
 #include "chorad/base/log.h"
-#include "chorad/base/log_rate.h"
-#include "chorad/base/units.h"
 #include <stdlib.h>
 #include <string.h>
-
-/* A peer counts as healthy once it has been connected for this long (source:
- * etcd's HealthInterval). */
-#define HEALTHY_NS (5 * NS_PER_S)
-
-/* ---- strict reconfiguration (source: etcd's mayAddMember and others) ---- */
-
-static size_t voters_of_cluster(const struct members *members)
-{
-    size_t n;
-    const struct cluster_member *m =
-        cluster_members(members->domain->cluster, &n);
-    size_t voters = 0;
-
-    for (size_t i = 0; i < n; i++)
-        voters += !m[i].is_learner;
-    return voters;
-}
-
-static size_t healthy_voters(const struct members *members)
-{
-    uint64_t now_ns = clock_mono_ns();
-
-    return engine_connected_since(
-        members->engine, now_ns > HEALTHY_NS ? now_ns - HEALTHY_NS : 0, true);
-}
-
-static int may_add(struct members *members, const struct cluster_member *member)
-{
-    size_t voters = voters_of_cluster(members);
-
-    if (!members->config->flags.strict_reconfig)
-        return 0;
-    if (!member->is_learner && !cluster_may_add_voter(members->domain->cluster))
-        return ERR_NOT_ENOUGH_STARTED;
-    /* The new member counts as unreachable. A cluster with one voter is exempt,
-     * because it could otherwise never grow. */
-    if (voters != 1 && healthy_voters(members) < (voters + 1) / 2 + 1) {
-        /* A host that joins right after another repeats its request for HEALTHY_NS. */
-        if (log_rate_is_due(&members->refusal_log_ns, clock_mono_ns(),
-                            HEALTHY_NS))
-            log_warn("rejecting member add request; local member has not been "
-                     "connected to majority peers, reconfigure breaks active "
-                     "quorum",
-                     LOG_HEX("local-member-id", members->domain->member_id));
-        return ERR_UNHEALTHY;
-    }
-    return 0;
-}
-
-static int may_remove(const struct members *members, uint64_t id)
-{
-    const struct cluster_member *member =
-        cluster_find(members->domain->cluster, id);
-    size_t voters = voters_of_cluster(members);
-    size_t active;
-
-    if (!members->config->flags.strict_reconfig ||
-        (member != NULL && member->is_learner))
-        return 0;
-    if (!cluster_may_remove_voter(members->domain->cluster, id))
-        return ERR_NOT_ENOUGH_STARTED;
-    /* A member that is down is not part of the active quorum, so its removal is
-     * safe. */
-    if (id != members->domain->member_id &&
-        peers_active_since(members->remote.peers, id) == 0)
-        return 0;
-    active = healthy_voters(members);
-    if (active < 1 || active - 1 < 1 + (voters - 1) / 2) {
-        log_warn("rejecting member remove request; local member has not been "
-                 "connected to all peers, reconfigure breaks active quorum",
-                 LOG_HEX("local-member-id", members->domain->member_id),
-                 LOG_HEX("requested-member-remove", id),
-                 LOG_U64("active-peers", active));
-        return ERR_UNHEALTHY;
-    }
-    return 0;
-}
 
 /* ---- proposing ---- */
 
@@ -186,9 +105,9 @@ void members_change(struct members *members, struct node_change *change)
     if (engine_ends(members->engine))
         err = ERR_STOPPED;
     else if (change->kind == NODE_ADD_MEMBER)
-        err = may_add(members, change->member);
+        err = members_may_add(members, change->member->is_learner);
     else if (change->kind == NODE_REMOVE_MEMBER)
-        err = may_remove(members, change->id);
+        err = members_may_remove(members, change->id);
     if (err < 0) {
         finish_change(change, err);
         return;

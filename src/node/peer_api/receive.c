@@ -37,7 +37,8 @@ static const char *on_received(void *arg, const struct raft_message *message)
     const char *refusal;
 
     if (!standing_may_exchange(api->standing, message->type) ||
-        must_drop(api, message))
+        must_drop(api, message) ||
+        members_drops_proposal(api->members, message))
         return NULL;
     refusal = members_refuse_proposal(api->members, message);
     if (refusal == NULL)
