@@ -6,6 +6,8 @@
 
 /* ---- strict.c ---- */
 
+/* Returns false unless this member is the leader. */
+bool members_awaits_snapshot(const struct members *members, uint64_t id);
 int members_may_add(struct members *members, bool is_learner);
 int members_may_remove(const struct members *members, uint64_t id);
 

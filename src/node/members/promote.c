@@ -33,7 +33,9 @@ static int check_ready(const struct members *members, uint64_t id)
     }
     if (!found)
         return ERR_MEMBER_NOT_FOUND;
-    if ((double)match * 100 < (double)own * READY_PERCENT) {
+    /* In a long log, that percentage can end before the first entry that the leader still has. */
+    if ((double)match * 100 < (double)own * READY_PERCENT ||
+        members_awaits_snapshot(members, id)) {
         log_warn("rejecting promote learner: learner is not ready",
                  LOG_HEX("member-id", id), LOG_U64("learner-match", match),
                  LOG_U64("leader-match", own));

@@ -33,7 +33,7 @@ static size_t voters_of_cluster(const struct members *members)
     return voters;
 }
 
-static bool awaits_snapshot(const struct members *members, uint64_t id)
+bool members_awaits_snapshot(const struct members *members, uint64_t id)
 {
     struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
     const struct raft *raft;
@@ -61,7 +61,7 @@ static struct voter_census count_voters(const struct members *members)
         uint64_t since_ns = peers_active_since(members->remote.peers, id);
         bool connected = id == members->domain->member_id ||
                          (since_ns != 0 && since_ns + HEALTHY_NS < now_ns);
-        bool behind = connected && awaits_snapshot(members, id);
+        bool behind = connected && members_awaits_snapshot(members, id);
 
         census.connected += connected;
         census.behind += behind;
@@ -116,7 +116,7 @@ int members_may_remove(const struct members *members, uint64_t id)
      * removal is safe. */
     if (id != members->domain->member_id &&
         (peers_active_since(members->remote.peers, id) == 0 ||
-         awaits_snapshot(members, id)))
+         members_awaits_snapshot(members, id)))
         return 0;
     census = count_voters(members);
     active = census.connected - census.behind;
@@ -132,8 +132,18 @@ int members_may_remove(const struct members *members, uint64_t id)
     return ERR_UNHEALTHY;
 }
 
-/* Unless a voter is behind, the proposer's own check stands. A new leader's peers may not
- * have been connected for long enough to pass a second one. */
+static bool any_voter_awaits_snapshot(const struct members *members)
+{
+    const struct raft_ids *voters = engine_voters(members->engine);
+
+    for (size_t i = 0; i < voters->count; i++)
+        if (members_awaits_snapshot(members, voters->ids[i]))
+            return true;
+    return false;
+}
+
+/* Unless a voter awaits a snapshot, the proposer's own check stands. A second one could
+ * turn a change that etcd accepts into a timeout. */
 static bool breaks_quorum(struct members *members,
                           const struct raft_entry *entry)
 {
@@ -143,7 +153,7 @@ static bool breaks_quorum(struct members *members,
     if (entry->type == RAFT_ENTRY_NORMAL ||
         raft_conf_change_decode(&cc, entry->type, entry->data, entry->len) <
             0 ||
-        cc.change_count != 1 || count_voters(members).behind == 0)
+        cc.change_count != 1 || !any_voter_awaits_snapshot(members))
         return false;
     change = cluster_change_of(&cc);
     if (change.type == CLUSTER_REMOVE)

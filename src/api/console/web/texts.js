@@ -28,7 +28,7 @@ const ADVICE = [
   [/root user does not exist/, "Create the root user first."],
   [/root user does not have root role/, "Grant the root role to the root user first."],
   [/not enough started members/, "This change would break the quorum. Start the members that are down first."],
-  [/unhealthy cluster/, "A member is unreachable. Restore it before you change the membership."],
+  [/unhealthy cluster/, "A member is unreachable or awaits a snapshot. Restore it before you change the membership."],
   [/invalid auth token/, "Log in again. Unsaved edits are kept."],
   [/no response/, "Check that the member is running. The console reconnects automatically."],
 ];
