@@ -12,6 +12,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,15 +30,16 @@ type client struct {
 	token        atomic.Value // of the user root, after a login
 
 	mutex        sync.Mutex
-	acknowledged []time.Time // of each key
-	checked      int         // the writes up to here precede the current step
+	acknowledged []time.Time      // of each key
+	checked      int              // the writes up to here precede the current step
+	failures     map[int][]string // of the attempts to write each key
 }
 
 func key(number int) []byte { return fmt.Appendf(nil, "/w/%09d", number) }
 
 func startClient(r *release) *client {
 	r.t.Helper()
-	c := &client{release: r, scheme: "http", host: "store." + r.namespace + ".svc.cluster.local"}
+	c := &client{release: r, failures: map[int][]string{}, scheme: "http", host: "store." + r.namespace + ".svc.cluster.local"}
 	// The Service chooses a pod for each new connection.
 	transport := &http.Transport{DisableKeepAlives: true}
 	c.http.Transport = transport
@@ -86,20 +88,28 @@ func (c *client) login() {
 	}
 }
 
-// start repeats each key until it is acknowledged, so the keys have no gaps.
+// start repeats each key until it is acknowledged, so the keys have no gaps. Attempts overlap, because the
+// Service sends some to pods that are already deleted, and their timeouts would look like a lost quorum.
 func (c *client) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var writer sync.WaitGroup
 	c.stop = func() { cancel(); writer.Wait() }
 	writer.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {
-			if c.post(c.host, "kv/put", time.Second, map[string]any{"key": key(len(c.record()))}, &struct{}{}) == nil {
-				c.mutex.Lock()
-				c.acknowledged = append(c.acknowledged, time.Now())
-				c.mutex.Unlock()
-			}
+			writer.Go(func() { c.write(len(c.record())) })
 		}
 	})
+}
+
+func (c *client) write(number int) {
+	err := c.post(c.host, "kv/put", time.Second, map[string]any{"key": key(number)}, &struct{}{})
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if err != nil {
+		c.failures[number] = append(c.failures[number], time.Now().Format("15:04:05.000 ")+err.Error())
+	} else if number == len(c.acknowledged) {
+		c.acknowledged = append(c.acknowledged, time.Now())
+	}
 }
 
 func (c *client) record() []time.Time {
@@ -170,10 +180,15 @@ func (c *client) checkData(step string, size int) (pause time.Duration) {
 			c.t.Fatalf("%s: %s has %d of %d acknowledged writes", step, address, got, len(record))
 		}
 	}
+	var failures []string
+	c.mutex.Lock()
 	for ; c.checked+1 < len(record); c.checked++ {
-		pause = max(pause, record[c.checked+1].Sub(record[c.checked]))
+		if gap := record[c.checked+1].Sub(record[c.checked]); gap > pause {
+			pause, failures = gap, c.failures[c.checked+1]
+		}
 	}
-	c.t.Logf("%s, %s: %d writes so far; the longest pause was %.1f s", c.namespace, step, len(record), pause.Seconds())
+	c.mutex.Unlock()
+	c.t.Logf("%s, %s: %d writes so far; the longest pause was %.1f s\n%s", c.namespace, step, len(record), pause.Seconds(), strings.Join(failures, "\n"))
 	return pause
 }
 
