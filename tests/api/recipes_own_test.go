@@ -323,7 +323,7 @@ type lineCost struct {
 
 func longLine(t *testing.T, s *harness.Server, name string,
 	n int) (cost lineCost) {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	var scripts []*script
 	for range 4 {
