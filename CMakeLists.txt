@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 3.22)
 # Helm needs a copy of the version in Chart.yaml; `scripts/test version` compares them.
-project(chorad VERSION 0.4.0 LANGUAGES C)
+project(chorad VERSION 0.5.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS ON)
