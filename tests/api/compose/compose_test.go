@@ -53,9 +53,9 @@ func (c *checkout) backUp(l *clients) int64 {
 	return revision
 }
 
-// history returns the ID of the backup's current timeline.
+// history returns the ID of the backup's current timeline, which release 0.4.0 calls a history.
 func (c *checkout) history() string {
-	pattern := `timeline (\w+) \(default`
+	pattern := `(?:timeline|history) (\w+) \(default`
 	return regexp.MustCompile(pattern).FindStringSubmatch(c.try("docker exec etcd1 chorad backup list").Expect(c.t, 0, pattern))[1]
 }
 
