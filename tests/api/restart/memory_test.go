@@ -62,8 +62,8 @@ func requireRewritten(t *testing.T, s *harness.Server, n int) {
 	}
 }
 
-func restartWithinLimit(t *testing.T, n int) {
-	s := harness.Start(t, harness.Options{DataDir: filepath.Join(harness.Disk(t), "data")})
+func restartWithinLimit(t *testing.T, n int, args ...string) {
+	s := harness.Start(t, harness.Options{DataDir: filepath.Join(harness.Disk(t), "data"), Args: args})
 	running := rewrite(t, 0, n, s)
 	t.Logf("the running member has %d MiB", running>>20)
 	s.LimitMemory(t, running+allowance*int64(harness.Slack()))
@@ -98,9 +98,10 @@ func TestRestartWithinMemoryLimit(t *testing.T) {
 	restartWithinLimit(t, puts)
 }
 
+// By default, the member would delete the first files of such a WAL, and could not rebuild its store.
 func TestRestartWithTenTimesTheWAL(t *testing.T) {
 	harness.ReleaseOnly(t)
-	restartWithinLimit(t, 10*puts)
+	restartWithinLimit(t, 10*puts, "--max-wals=0")
 }
 
 // The restarted members keep enough of their logs for a follower that has missed a few entries.
