@@ -47,6 +47,7 @@ func (l *lab) nextWrite() (*pb.TxnRequest, []edit) {
 
 // write sends the next transaction to a voter. During NOSPACE, the voter must refuse it.
 func (l *lab) write(h *host) {
+	l.disarmOrphan()
 	txn, edits := l.nextWrite()
 	if l.alarmedID == 0 {
 		l.commit(h, txn, edits)

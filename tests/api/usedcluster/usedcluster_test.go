@@ -80,7 +80,6 @@ func (l *lab) runPlan(p plan) {
 		for i, s := range p.steps {
 			done = append(done, fmt.Sprintf("%3d %s %s", i+1, time.Now().UTC().Format("15:04:05.000"), s.text))
 			s.run(l)
-			l.disarmOrphan()
 			l.write(l.anyVoter())
 			l.check()
 			l.checkMinority()
